@@ -99,6 +99,11 @@ impl Behaviour {
     /// | loans | a repayment of at least what settles the loan settles it, however it comes in; so does an overpaid balance of which a draw is paid |
     /// | loans | one that is settled bears nothing from then on, also where its interest is fixed and follows the balance |
     /// | loans | what is due on the day of a settlement bears no interest for it, also where interest follows the balance |
+    /// | loans | a bullet bears interest by the day once its days differ: by a further draw, another rate or due day, or principal that interest follows |
+    /// | loans | the days before a prepayment bear interest once: also where some of it was paid before, or the prepayment is too small for it |
+    /// | loans | interest that an instalment paid in advance leaves to the next one is income day by day, and is asked for once: by a settlement, and where the debt is spread anew |
+    /// | loans | a prepayment is taken on the eve of a due day, also where its own day bears interest |
+    /// | loans | where interest follows the balance, what is overdue bears the whole penalty rate on days for which no instalment bills interest |
     /// | loans | a bullet takes another term as if it had been agreed at the outset |
     /// | loans | one holds no more of its borrower's cap for a subsidy than its schedule asks for |
     pub const FIFTH: Self = Self(5);

@@ -18,6 +18,7 @@ mod life_holds;
 #[cfg(feature = "planted")]
 mod lists;
 mod lives;
+mod loan_by_day;
 mod loan_corrected;
 mod loan_limits;
 #[path = "loan_model/main.rs"]

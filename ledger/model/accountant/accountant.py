@@ -8,6 +8,7 @@ the manual come to, reckoned here in exact fractions:
     value-days    payments that count from other days, told late, and payments that are taken back
     certificates  money that is bound for a term, broken early or renewed
     loans         schedules, lateness, charges, funders, subsidies, losses, sales (lending.py)
+    by-day        loans whose interest follows the balance, whose rate changes, of which more is drawn (by_day.py)
     late          loans' payments that are told days after they count (told_late.py)
     claims        receivables that the bank buys
     limits        what customers may pay
@@ -28,6 +29,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from books import Books, Wrong
+from by_day import ByDay
 from certificates import Certificate
 from claims import Trade
 from deposits import Life
@@ -56,12 +58,13 @@ LIVES: dict[str, Callable[[str, int], None]] = {
     "value-days": lambda fen, seed: ValueDays(fen, seed).run(),
     "certificates": lambda fen, seed: Certificate(fen, seed).run(),
     "loans": lambda fen, seed: Portfolio(fen, seed).run(),
+    "by-day": lambda fen, seed: ByDay(fen, seed).run(),
     "late": lambda fen, seed: ToldLate(fen, seed).run(),
     "claims": lambda fen, seed: Trade(fen, seed).run(),
     "limits": spend,
     "ledger": lambda fen, seed: GeneralLedger(fen, seed).run(),
 }
-ROUND = ["deposits", "loans", "certificates", "value-days", "deposits", "loans", "late", "claims", "limits"]
+ROUND = ["deposits", "loans", "certificates", "value-days", "deposits", "loans", "by-day", "late", "claims", "limits"]
 """A general ledger takes as long as some ten of these, and comes once in so many rounds."""
 ROUNDS_A_LEDGER = 4
 

@@ -227,7 +227,7 @@ class Portfolio:
         self.purses[loan.account] -= spent
 
     def follows_days(self) -> bool:
-        """Whether interest changes with a due day; that of a bullet is fixed when it is paid out."""
+        """Whether interest changes with a due day; bullets whose days differ are `by_day.py`'s."""
         return bool(self.terms["interest_accrual"] == "daily" and self.terms["amortisation"] != "bullet")
 
     def defer(self, books: Books, loan: Loan, day: date, event: dict[str, Any]) -> None:

@@ -14,6 +14,7 @@
 //! Tested against published lives of other engines in `tests/lives`.
 
 use super::allocation::InAdvance;
+use super::bullet::BulletInterest;
 use super::contract::{Contract, InterestOn, Prepayment};
 use super::event::{ChargeKind, Event, EventId, EventKind};
 use super::money::{Component, Money, Parts};
@@ -110,6 +111,8 @@ pub struct Life<'a> {
     pub(super) rates: Vec<(Day, Rate)>,
     /// What lowered (positive) or raised the principal owed, and from which day that counts for interest.
     pub(super) movements: Vec<(Day, Money)>,
+    /// How interest is reckoned, if it is a bullet.
+    pub(super) bullet: BulletInterest,
     /// Fees and penalties charged.
     pub charges: Vec<Charged>,
     /// What was paid beyond all that was owed.
@@ -168,6 +171,7 @@ impl<'a> Life<'a> {
             later_schedules: Vec::new(),
             rates: vec![(Day::MIN, contract.terms.rate)],
             movements: Vec::new(),
+            bullet: BulletInterest::of(contract),
             charges: Vec::new(),
             overpaid: Money::ZERO,
             overpaid_from: Vec::new(),

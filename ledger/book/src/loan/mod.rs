@@ -9,6 +9,7 @@ mod accrual;
 pub mod allocation;
 mod audit;
 pub mod bank_days;
+mod bullet;
 pub mod classes;
 mod codec;
 pub mod codes;

@@ -213,10 +213,18 @@ impl Life<'_> {
             SettlementDay::BearsInterest => on.plus_days(1).unwrap_or(on),
         };
         if on < row.from {
-            return self.interest_left_before(index, on);
+            // A prepayment whose own day bears interest has moved the beginning to tomorrow.
+            let is_moved = self.contract.behaviour >= Behaviour::FIFTH && self.current(on) == Some(index);
+            let before = if is_moved { row.interest_settled + row.interest_carried } else { Money::ZERO };
+            return before + self.interest_left_before(index, on);
         }
         let exact = self.interest_exact(index, until.min(row.due_on), Some(until));
         exact.round(self.contract) + row.interest_carried
+    }
+
+    /// The place of the instalment whose period a day lies in.
+    pub(super) fn current(&self, on: Day) -> Option<usize> {
+        self.rows.iter().position(|row| row.kind == RowKind::Instalment && row.due_on > on)
     }
 
     /// The interest up to a day that the instalment before did not take up, because it was paid earlier.
@@ -249,14 +257,16 @@ impl Life<'_> {
         self.interest_not_borne(on).into_iter().map(|(_, amount)| amount).sum()
     }
 
-    /// By the keys of instalments to come, what was paid of their interest and no day has borne when the loan is settled on a day. Where
-    /// interest follows the balance there is none, and loans of earlier rules keep it.
+    /// By the keys of instalments to come, what was paid of their interest and no day has borne when the loan is settled on a day. Loans of
+    /// earlier rules keep it.
     fn interest_not_borne(&self, on: Day) -> Vec<(u32, Money)> {
-        let follows = self.contract.interest_on == InterestOn::Balance;
-        if follows || self.contract.behaviour < Behaviour::FIFTH || self.written_off_on.is_some() {
+        if self.contract.behaviour < Behaviour::FIFTH || self.written_off_on.is_some() {
             return Vec::new();
         }
         let bears_all = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
+        if self.contract.interest_on == InterestOn::Balance {
+            return if bears_all { Vec::new() } else { self.interest_paid_twice(on) };
+        }
         let (current, _) = self.interest_of_the_day(on);
         let to_come = |(_, row): &(usize, &Row)| {
             row.kind == RowKind::Instalment
@@ -277,7 +287,29 @@ impl Life<'_> {
         rows.filter(|(_, amount)| amount.is_positive()).collect()
     }
 
-    /// The same by component, without what was paid too much: of interest, what its days have borne.
+    /// Where interest follows the balance nobody pays it for days to come. But an instalment may have paid that of an earlier one, which a further
+    /// draw has opened again and which has billed it too.
+    fn interest_paid_twice(&self, on: Day) -> Vec<(u32, Money)> {
+        let Some(current) = self.current(on).filter(|_| self.outstanding().principal.is_positive()) else {
+            return Vec::new();
+        };
+        let mut twice = self.interest_paid_from(current) - self.interest_to(current, on);
+        let to_come = self.rows.iter().skip(current).rev().filter(|row| row.kind == RowKind::Instalment);
+        let parts = to_come.map(|row| {
+            let part = twice.min(row.paid.interest).or_zero();
+            twice -= part;
+            (row.key, part)
+        });
+        parts.filter(|(_, part)| part.is_positive()).collect()
+    }
+
+    /// What was paid of the interest of an instalment, and of all behind it.
+    fn interest_paid_from(&self, index: usize) -> Money {
+        let rows = self.rows.iter().skip(index).filter(|row| row.kind == RowKind::Instalment);
+        rows.map(|row| row.paid.interest).sum()
+    }
+
+    /// What settles the loan by component, without what was paid too much: of interest, what its days have borne.
     pub fn owed_on_settlement(&self, on: Day) -> Parts {
         if self.written_off_on.is_some() {
             return self.outstanding();
@@ -324,10 +356,13 @@ impl Life<'_> {
 
     /// The instalment whose period a day lies in, and the interest it bears up to that day that is not paid yet.
     fn interest_of_the_day(&self, on: Day) -> (Option<usize>, Money) {
-        let current = self.rows.iter().position(|row| row.kind == RowKind::Instalment && row.due_on > on);
-        let Some(index) = current else { return (None, Money::ZERO) };
+        let Some(index) = self.current(on) else { return (None, Money::ZERO) };
         let Some(row) = self.rows.get(index) else { return (None, Money::ZERO) };
-        (Some(index), (self.interest_to(index, on) - row.paid.interest).or_zero())
+        // Once it is paid in advance, the next instalments take the interest of its further days. Earlier rules asked for that again.
+        let is_passed_on =
+            self.contract.interest_on == InterestOn::Balance && self.contract.behaviour >= Behaviour::FIFTH;
+        let paid = if is_passed_on { self.interest_paid_from(index) } else { row.paid.interest };
+        (Some(index), (self.interest_to(index, on) - paid).or_zero())
     }
 
     /// The instalment under way and what settling the loan on a day takes of its interest: that of its days, or where
@@ -418,8 +453,9 @@ impl Life<'_> {
 
     /// Lets what is settled early bear nothing from a day on, so that only what is drawn later does.
     fn begin_afresh(&mut self, on: Day) {
+        self.reckon_bullet_by_day();
         let is_fixed = self.is_interest_fixed();
-        let current = self.rows.iter().position(|row| row.kind == RowKind::Instalment && row.due_on > on);
+        let current = self.current(on);
         let of_its_days =
             current.filter(|_| !is_fixed).map_or(Money::ZERO, |index| self.interest_to(index, on));
         for (place, row) in self.rows.iter_mut().enumerate() {
@@ -445,6 +481,11 @@ impl Life<'_> {
         if !amount.is_positive() {
             return Ok(Money::ZERO);
         }
+        let keeps_days = self.contract.behaviour >= Behaviour::FIFTH;
+        // What an earlier instalment has left to this one stays with it.
+        let carried = self.rows.get(current).map_or(Money::ZERO, |row| row.interest_carried);
+        let of_own_days = (self.interest_to(current, on) - carried).or_zero();
+        let interest = if keeps_days { interest.min(of_own_days) } else { interest };
         let borne = self.subsidy_on(interest, current);
         let interest = interest - borne;
         let principal = (amount - interest).or_zero().min(self.principal_in_advance(on));
@@ -465,9 +506,13 @@ impl Life<'_> {
         };
         self.movements.push((counts_from, paid.principal));
         if let Some(current) = self.rows.get_mut(current)
-            && paid.interest == interest
+            && (keeps_days || paid.interest == interest)
         {
             current.from = counts_from.min(current.due_on);
+            if keeps_days {
+                // The instalment keeps what its days so far have borne and this row does not take: paid before, or not yet.
+                current.interest_settled = of_own_days - row.due.interest;
+            }
         }
         self.rows.push(row);
         self.sort_rows();

@@ -47,6 +47,7 @@ impl Life<'_> {
             due_dates[place] = shifted.ok_or(LoanStatus::DueDateOutOfRange)?;
         }
         self.set_due_dates(due_dates, first)?;
+        self.reckon_bullet_by_day();
         self.reprice(first, self.as_of_for_plan());
         Ok(())
     }
@@ -82,6 +83,7 @@ impl Life<'_> {
         let rate = Rate { basis: self.terms.rate.basis, percent };
         self.rates.push((on, rate));
         self.terms.rate = rate;
+        self.reckon_bullet_by_day();
         let first = self.first_due_after(on);
         if self.terms.interest == InterestMethod::Flat && self.terms.amortisation != Amortisation::Bullet {
             self.lay_flat_interest(first);
@@ -265,7 +267,7 @@ impl Life<'_> {
             principal: to_terms(principal),
             rate,
             timing: Timing::Dates { due_dates: due_dates.collect(), period: self.period() },
-            disbursed_on: start.from,
+            disbursed_on: self.planned_from(start),
             down_payment: None,
             grace,
             disbursements: Vec::new(),
@@ -298,6 +300,13 @@ impl Life<'_> {
             };
         }
         Ok(())
+    }
+
+    /// The day from which a plan runs that begins with this instalment. It has a day at least, also where a prepayment has taken the interest of
+    /// all days up to the due day; earlier rules refuse that.
+    fn planned_from(&self, first: &Row) -> Day {
+        let eve = first.due_on.plus_days(-1).filter(|_| self.contract.behaviour >= Behaviour::FIFTH);
+        eve.map_or(first.from, |eve| first.from.min(eve))
     }
 
     /// The level that clears what these instalments bring back over what their periods really bear: within the first the

@@ -8,9 +8,7 @@ use super::owed::{self, Owed};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
-use fen_terms::{
-    Amortisation, Day, Draw, Instalment, InterestMethod, LaterDraws, Rate, Terms, Timing, schedule, spans,
-};
+use fen_terms::{Amortisation, Day, Draw, Instalment, LaterDraws, Rate, Terms, Timing, schedule, spans};
 use num_rational::BigRational;
 use num_traits::Zero;
 
@@ -26,6 +24,8 @@ impl Life<'_> {
         }
         if begins {
             self.avoid_days_off(on)?;
+        } else {
+            self.reckon_bullet_by_day();
         }
         let before = if begins { Vec::new() } else { self.plan()? };
         self.draws.push(Draw { on, amount: to_terms(amount) });
@@ -202,6 +202,7 @@ impl Life<'_> {
         let terms = Terms { disbursed_on: self.begun_on(), ..self.terms.clone() };
         let spans = spans(&terms).map_err(LoanStatus::Terms)?;
         let begun = self.begun().instalments;
+        let spans = self.spans_of_instalments(spans, self.instalments().skip(begun).count());
         let is_instalment = |row: &&mut Row| row.kind == RowKind::Instalment;
         let rows = self.rows.iter_mut().filter(is_instalment).skip(begun);
         for (row, span) in rows.zip(spans).skip(first.saturating_sub(begun)) {
@@ -251,7 +252,7 @@ impl Life<'_> {
             let mut exact = self.interest_exact_of(*index, ordinal, &owed);
             exact.include(withheld);
             let place = ordinal.saturating_sub(self.begun_before(ordinal).instalments);
-            let is_withheld = place < usize::from(self.terms.grace.interest);
+            let is_withheld = place < usize::from(self.grace_of_instalments().interest);
             let interest = if is_withheld { Money::ZERO } else { exact.round(self.contract) + carried };
             withheld = if is_withheld { exact } else { Exact::default() };
             paid_later -= paid(self, index);
@@ -298,7 +299,7 @@ impl Life<'_> {
 
     fn interest_exact_of(&self, index: usize, ordinal: usize, owed: &Owed) -> Exact {
         let place = ordinal.saturating_sub(self.begun_before(ordinal).instalments);
-        if place < usize::from(self.terms.grace.interest_free) {
+        if place < usize::from(self.grace_of_instalments().interest_free) {
             return Exact::default();
         }
         let Some(row) = self.rows.get(index) else { return Exact::default() };
@@ -336,11 +337,6 @@ impl Life<'_> {
             }
         }
         exact
-    }
-
-    /// Whether an instalment's interest is fixed at the outset, and earned evenly.
-    pub(super) fn is_interest_fixed(&self) -> bool {
-        self.terms.interest == InterestMethod::Flat || self.terms.amortisation == Amortisation::Bullet
     }
 
     /// What bears ordinary interest at the end of a day. Where interest is as planned, principal that is paid late bears
@@ -395,24 +391,40 @@ impl Life<'_> {
         current.map_or(self.contract.terms.rate, |(_, rate)| *rate)
     }
 
-    /// Lets interest for lateness run up to a day, at the product's multiple of the rate. Where ordinary interest
-    /// is reckoned on the balance, overdue principal bears that already, and lateness only what goes beyond it.
+    /// Lets interest for lateness run up to a day, at the product's multiple of the rate. On days on which overdue principal bears ordinary
+    /// interest already, lateness bears only what goes beyond that.
     pub(super) fn accrue_lateness(&mut self, to: Day) {
         let Some(multiple) = self.contract.penalty_multiple else { return };
-        let mut multiple = accrual::ratio(multiple.numerator(), multiple.denominator());
-        if self.contract.interest_on == InterestOn::Balance {
-            multiple = (multiple - accrual::ratio(1, 1)).max(BigRational::zero());
-        }
+        let whole = accrual::ratio(multiple.numerator(), multiple.denominator());
+        let beyond = (&whole - accrual::ratio(1, 1)).max(BigRational::zero());
         let (aged_to, rate) = (self.aged_to, self.rate_on(to));
+        let ordinary_until = self.overdue_bears_interest_until().min(to);
         for row in &mut self.rows {
             let overdue = row.outstanding().principal;
             if row.due_on < to && overdue.is_positive() {
                 let from = row.due_on.max(aged_to);
-                let factor = accrual::late_factor(self.contract, &rate, from, to);
-                row.late_exact += accrual::exact(overdue) * factor * &multiple;
+                let stretches = [(from, ordinary_until, &beyond), (from.max(ordinary_until), to, &whole)];
+                for (from, to, multiple) in stretches.into_iter().filter(|(from, to, _)| from < to) {
+                    let factor = accrual::late_factor(self.contract, &rate, from, to);
+                    row.late_exact += accrual::exact(overdue) * factor * multiple;
+                }
                 let late = accrual::round(self.contract, &row.late_exact);
                 row.due.penalties += late - row.late_interest;
                 row.late_interest = late;
+            }
+        }
+    }
+
+    /// The first day on which overdue principal bears no ordinary interest. Where that follows the balance, instalments bill it, up to the
+    /// last one. Loans of earlier rules count as bearing it for ever.
+    pub(super) fn overdue_bears_interest_until(&self) -> Day {
+        match self.contract.interest_on {
+            InterestOn::Schedule => Day::MIN,
+            InterestOn::Balance if self.contract.behaviour < Behaviour::FIFTH => Day::MAX,
+            InterestOn::Balance if self.is_interest_fixed() => Day::MIN,
+            InterestOn::Balance => {
+                let last = self.rows.iter().rfind(|row| row.kind == RowKind::Instalment);
+                last.map_or(Day::MIN, |row| row.due_on)
             }
         }
     }

@@ -7,6 +7,7 @@
 //! row of its own. A re-amortisation keeps the due days that are to come and spreads over them; else the event names new
 //! ones.
 
+use super::accrual;
 use super::contract::SettlementDay;
 use super::life::{Life, from_terms};
 use super::money::{Money, Parts};
@@ -100,7 +101,7 @@ impl Life<'_> {
 
     /// Whether interest was paid that no day has borne yet: the new instalments would bear it once more.
     fn has_interest_in_advance(&self, on: Day) -> bool {
-        let current = self.rows.iter().position(|row| row.kind == RowKind::Instalment && row.due_on > on);
+        let current = self.current(on);
         self.rows.iter().enumerate().any(|(index, row)| {
             let borne = if Some(index) == current { self.interest_to(index, on) } else { Money::ZERO };
             row.kind == RowKind::Instalment && row.due_on > on && row.paid.interest > borne
@@ -128,7 +129,11 @@ impl Life<'_> {
     /// advance stays as a prepayment. Says what was past due or accrued of interest, fees and penalties, and what of the
     /// principal had been credited back.
     fn take_up(&mut self, on: Day, is_later: impl Fn(&Row) -> bool) -> (Parts, Money) {
-        let mut arrears = Parts { interest: self.accrued(on), ..Parts::ZERO };
+        let interest = self.accrued(on) + self.interest_of_overdue_on(on);
+        let mut arrears = Parts { interest, ..Parts::ZERO };
+        let is_fifth = self.contract.behaviour >= Behaviour::FIFTH;
+        // What instalments that were paid in advance have left to later ones is in the arrears, or paid.
+        let has_carried = is_fifth && self.rows.iter().any(|row| row.interest_carried.is_positive());
         let mut credited = Money::ZERO;
         let unpaid: Vec<Option<Money>> =
             self.charges.iter().map(|charge| self.charge_unpaid(charge.event)).collect();
@@ -153,10 +158,14 @@ impl Life<'_> {
             credited += back;
             row.due = row.due - open;
             row.fee_planned = row.fee_planned.min(row.due.fees);
-            if !open.principal.is_zero() || !open.interest.is_zero() {
+            let is_carrying = has_carried && row.kind == RowKind::Instalment;
+            if !open.principal.is_zero() || !open.interest.is_zero() || is_carrying {
                 // Its period bears nothing more here: the arrears have it.
                 (row.span, row.level) = (None, Level::Principal(row.principal_scheduled()));
                 row.interest_planned = row.due.interest;
+                if is_fifth {
+                    row.interest_settled = Money::ZERO;
+                }
             }
             open.principal = Money::ZERO;
             arrears += open;
@@ -172,6 +181,18 @@ impl Life<'_> {
         }
         self.arrears_key = key;
         (arrears, credited)
+    }
+
+    /// Where the new instalments bear interest from tomorrow on, what today bears on principal that is due and earns none by an instalment.
+    fn interest_of_overdue_on(&self, on: Day) -> Money {
+        let tomorrow = self.bears_from(on);
+        if tomorrow == on || on < self.overdue_bears_interest_until() {
+            return Money::ZERO;
+        }
+        let overdue: Money =
+            self.rows.iter().filter(|row| row.due_on <= on).map(|row| row.outstanding().principal).sum();
+        let factor = accrual::late_factor(self.contract, &self.rate_on(on), on, tomorrow);
+        accrual::round(self.contract, &(accrual::exact(overdue.or_zero()) * factor))
     }
 
     /// Lets the first new instalment bear interest from the day of the event on.

@@ -89,7 +89,8 @@ pub struct Row {
     pub credited: Money,
     /// Interest that an earlier instalment, paid before it was due, could not take up, and that this one bears.
     pub interest_carried: Money,
-    /// Interest that an early settlement took beyond that of the days before it.
+    /// Interest that it bears beside that of its days from `from` on: what an early settlement took beyond the days before it, and what a
+    /// prepayment has left to it of the days before.
     pub interest_settled: Money,
     /// Interest for lateness, exactly.
     pub late_exact: BigRational,

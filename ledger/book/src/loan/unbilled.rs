@@ -216,7 +216,7 @@ impl Life<'_> {
     fn not_billed_by(&self, as_of: Day) -> Unbilled {
         let mut unbilled = Unbilled::default();
         let instalments = || self.rows.iter().filter(|row| row.kind == RowKind::Instalment);
-        let grace = self.terms.grace;
+        let grace = self.grace_of_instalments();
         if let Some(current) = instalments().position(|row| row.due_on > as_of) {
             // Interest that grace withholds is billed with the first instalment after it.
             let begun = self.begun_before(current).instalments;
@@ -226,9 +226,13 @@ impl Life<'_> {
             let bearing = instalments().take(current.saturating_add(1)).skip(first.max(free));
             bearing.for_each(|row| self.let_run(row, as_of, &mut unbilled));
         }
+        let current = instalments().find(|row| row.due_on > as_of).map(|row| row.key);
         for row in self.rows.iter().filter(|row| row.due_on > as_of) {
-            unbilled.ahead += row.paid.interest + row.waived.interest;
-            unbilled.ahead -= row.interest_carried + row.interest_settled;
+            unbilled.ahead += row.paid.interest + row.waived.interest - row.interest_settled;
+            // What is carried to later instalments is interest of periods that are not over. Earlier rules took it for earned.
+            if Some(row.key) == current || self.rules < Behaviour::FIFTH {
+                unbilled.ahead -= row.interest_carried;
+            }
             if row.kind == RowKind::Arrears {
                 unbilled.ahead -= row.due.interest;
             }

@@ -27,6 +27,7 @@ impl CompactState {
             later_schedules: _,
             rates,
             movements: _,
+            bullet: _,
             charges,
             overpaid,
             overpaid_from: _,

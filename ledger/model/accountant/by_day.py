@@ -1,0 +1,164 @@
+"""Loans whose days differ from each other: interest follows the balance, the rate changes, or more is drawn.
+
+By docs/loans.md each day costs the day's rate on the principal that is owed at its end, and what is overdue costs the penalty
+rate instead, but no less while instalments still bill interest on the balance. However money is spread over instalments, all that
+was paid and all that would settle the loan must come to what was drawn and what the days have cost; and the bank has earned
+that. Each bill and each payment may round once.
+"""
+
+from __future__ import annotations
+
+import random
+from datetime import date
+from fractions import Fraction
+from typing import Any
+
+from books import Books, Wrong
+from lending import YEAR
+from portfolio import CASH, CODES, YUAN, published_terms
+from reckoning import DAY
+
+ACCOUNT, LOAN = 7 << 64, 5
+
+
+def random_terms(dice: random.Random) -> dict[str, Any]:
+    """The published product whose interest follows the balance, or another one."""
+    if dice.random() < 0.2:
+        return published_terms("technology")
+    return {
+        "id": "301",
+        "ledger": YUAN,
+        "rate_per": "year",
+        "periods": dice.randrange(1, 7),
+        "period": {"unit": "month", "every": 1},
+        "amortisation": dice.choice(["bullet", "bullet", "interest_only", "equal_principal", "equal_instalment"]),
+        "interest": "declining",
+        "interest_accrual": "daily",
+        "day_count": dice.choice(["act/360", "act/365"]),
+        "rounding": {"mode": dice.choice(["half_up", "half_even"]), "to": "1"},
+        "interest_on": dice.choice(["balance", "balance", "schedule"]),
+        "settlement_day_bears_interest": dice.random() < 0.3,
+        "prepayment": dice.choice(["keep_instalments", "shorten_term", "smaller_instalments"]),
+        "penalty_multiple": dice.choice(["0", "1", "1.5"]),
+        "draws_max": 4,
+    }
+
+
+def due_days(loan: dict[str, Any]) -> list[str]:
+    """Of its instalments; where a prepayment has left none, of that."""
+    rows = loan["instalments"]
+    return [row["due_on"] for row in rows if row["kind"] == "instalment"] or [rows[-1]["due_on"]]
+
+
+class ByDay:
+    """One loan."""
+
+    def __init__(self, fen: str, seed: int) -> None:
+        dice = self.dice = random.Random(seed)
+        self.fen, self.terms = fen, random_terms(dice)
+        self.day = date(2026, dice.randrange(1, 13), dice.randrange(1, 29))
+        self.rate = Fraction(dice.randrange(300, 800), 100)
+        self.drawn, self.paid, self.cost = 0, 0, Fraction(0)
+        self.story: list[str] = []
+
+    def does(self, books: Books, op: str, **fields: Any) -> None:
+        """An event of today."""
+        self.story.append(f"{self.day} {op} {fields}")
+        books.must(op, id=1000 + len(self.story), loan_id=LOAN, effective_on=str(self.day), **fields)
+
+    def draw(self, books: Books, **stated: str) -> None:
+        """Money is paid out."""
+        amount = int(self.terms.get("amount_min", 100_000)) * self.dice.randrange(100, 900) // 100
+        self.does(books, "disburse", product_id=self.terms["id"], account_id=ACCOUNT, amount=str(amount), **stated)
+        self.drawn += amount
+
+    def pay(self, books: Books, op: str, amount: int) -> None:
+        """Money comes in."""
+        if amount > 0:
+            self.does(books, op, amount=str(amount))
+            self.paid += amount
+
+    def act(self, books: Books, loan: dict[str, Any]) -> None:
+        """What is due is mostly paid, on its day or later; now and then something else happens."""
+        dice, rows = self.dice, loan["instalments"]
+        due = sum(sum(map(int, row["outstanding"].values())) for row in rows if row["due_on"] <= str(self.day))
+        is_running = str(self.day) < due_days(loan)[-1]
+        if due and dice.random() < (0.6 if any(row["due_on"] == str(self.day) for row in rows) else 0.05):
+            self.pay(books, "repay", dice.choice([due, due, due // 2]))
+        elif dice.random() < 0.003:
+            self.pay(books, "prepay", int(loan["payoff"]))
+        elif is_running and self.terms["prepayment"] != "full_settlement_only" and dice.random() < 0.04:
+            self.change(books, loan)
+
+    def change(self, books: Books, loan: dict[str, Any]) -> None:
+        """Something that was not planned. Where interest is as planned, what is paid in advance changes none of it, and is left out."""
+        dice, follows = self.dice, self.terms["interest_on"] == "balance"
+        way = dice.choice(["repay", "prepay", "rate", "draw", "move", "spread"])
+        if way == "rate":
+            self.rate = Fraction(dice.randrange(300, 800), 100)
+            self.does(books, "reschedule", rate=f"{float(self.rate):.2f}")
+        elif way == "draw" and sum(" disburse " in line for line in self.story) < self.terms["draws_max"]:
+            self.draw(books)
+        elif way == "move":
+            due_on = next(due_on for due_on in due_days(loan) if due_on > str(self.day))
+            later = date.fromisoformat(due_on) + dice.randrange(1, 10) * DAY
+            self.does(books, "reschedule", **{"from": due_on, "to": str(later)})
+        elif way == "spread":
+            self.does(books, "reschedule", first_due_on=str(self.day + dice.randrange(5, 40) * DAY), periods=dice.randrange(1, 5))
+        elif (way == "repay" and follows) or (way == "prepay" and (follows or self.terms["prepayment"] != "keep_instalments")):
+            self.pay(books, way, dice.randrange(int(loan["payoff"]) // dice.choice([2, 2, 2, 500]) + 1))
+
+    def cost_of_today(self, loan: dict[str, Any]) -> tuple[Fraction, Fraction]:
+        """Of principal that is not due yet, and of what is overdue by the end of the day."""
+        rows, today = loan["instalments"], str(self.day)
+        overdue = sum(int(row["outstanding"]["principal"]) for row in rows if row["due_on"] <= today)
+        multiple = Fraction(self.terms["penalty_multiple"])
+        if self.terms["interest_on"] == "balance" and today < due_days(loan)[-1]:
+            multiple = max(multiple, Fraction(1))
+        a_day = self.rate / 100 / YEAR[self.terms["day_count"]]
+        return (int(loan["balances"]["principal"]) - overdue) * a_day, overdue * multiple * a_day
+
+    def compare(self, books: Books, loan: dict[str, Any]) -> None:
+        """As of the business date that begins."""
+        sums = books.sums(YUAN)
+        earned = sum(sums.get(CODES[name], 0) for name in ("interest income", "penalty income", "suspense"))
+        today = self.cost_of_today(loan)[0] if self.terms.get("settlement_day_bears_interest") else 0
+        found = {"owed": self.paid + int(loan["payoff"]) - self.drawn - today}
+        # Interest of a loan that is long overdue is not accrued.
+        if loan["days_past_due"] < 89:
+            found["earned"] = earned
+        for name, figure in found.items():
+            if abs(figure - self.cost) > len(self.story) + len(loan["instalments"]):
+                wrong = f"{self.day}: {float(figure):.2f} {name}, the days have cost {float(self.cost):.2f}"
+                raise Wrong(f"{wrong}; {self.story}, {self.terms}")
+
+    def run(self) -> None:
+        """Until the loan is settled, or long overdue."""
+        books = Books(self.fen)
+
+        def told() -> dict[str, Any]:
+            loan: dict[str, Any] = books.ask("lookup_loans", ids=[str(LOAN)])[0]
+            return loan
+
+        try:
+            books.must("put_product", **self.terms)
+            accounts = [{"id": CASH, "ledger": YUAN, "code": 1001}, {"id": ACCOUNT, "ledger": YUAN, "code": 2001}]
+            books.must("create_accounts", events=accounts)
+            self.draw(books, annual_rate=f"{float(self.rate):.2f}")
+            loan = told()
+            end = min(date.fromisoformat(due_days(loan)[-1]) + 50 * DAY, self.day + 300 * DAY)
+            while self.day < end and int(loan["payoff"]):
+                before = loan
+                self.act(books, loan)
+                loan = told()
+                in_time, late = self.cost_of_today(loan)
+                if self.terms.get("settlement_day_bears_interest"):
+                    in_time = max(in_time, self.cost_of_today(before)[0])
+                self.cost += in_time + late
+                books.ends_day(self.day)
+                self.day += DAY
+                loan = told()
+                self.compare(books, loan)
+            books.must_be_the_same_in_leaps(YUAN)
+        finally:
+            books.close()
