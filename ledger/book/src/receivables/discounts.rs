@@ -130,8 +130,13 @@ impl Receivables {
             if !is_the_banks {
                 continue;
             }
-            let before = self.bought_by(claim, holder, Some(at));
-            let after = self.bought_by(claim, holder, None);
+            // By the invariant a holder without lines has no discount, and most have none: then the claim's history is not gone through.
+            let has_lines = self.discounts.get(&holder).is_some_and(|earned| !earned.lines.is_empty());
+            let buys = holder == to && handover.has(IS_THE_BANKS);
+            let lines = |without| {
+                if has_lines || buys { self.bought_by(claim, holder, without) } else { DiscountLines::new() }
+            };
+            let (before, after) = (lines(Some(at)), lines(None));
             let left: i128 = before.values().sum::<i128>().saturating_sub(after.values().sum());
             let gain = match (handover.hand(), side) {
                 // The rest of the discount is earned, and what is paid beyond the amount, or lost what is not.
@@ -141,6 +146,9 @@ impl Receivables {
                 (Some(Hand::Returned), _) => more.saturating_neg(),
                 (Some(Hand::Confirmed | Hand::Passed | Hand::Sold | Hand::Paid) | None, _) => 0,
             };
+            if before == after && gain == 0 {
+                continue;
+            }
             let earned = self.discounts.entry(holder).or_default();
             earned.shift(&before, &after);
             earned.due = earned.due.saturating_add(gain);

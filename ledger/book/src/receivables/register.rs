@@ -171,10 +171,15 @@ impl Receivables {
     fn index_handover(&mut self, at: u32) {
         let handover = *self.handover(at);
         // A claim's first handover bears its id, which is no handover's own.
-        if self.claim(handover.claim).first_handover != at.saturating_add(1) {
+        if self.claim(handover.claim).first_handover == at.saturating_add(1) {
+            self.of_account.insert((handover.from, handover.claim));
+        } else {
             self.handed.insert(handover.id, at);
         }
-        self.of_account.insert((handover.from, handover.claim));
+        debug_assert!(
+            self.of_account.contains(&(handover.from, handover.claim)),
+            "who hands a part on has got one"
+        );
         self.of_account.insert((handover.to, handover.claim));
         if handover.has(UNDER_WAY) {
             self.under_way.insert(at);
