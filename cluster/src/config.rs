@@ -26,7 +26,7 @@
 //!
 //! [limits]                             # all optional
 //! cache_mb = 64                        # young log entries kept in memory, for each shard
-//! replay_mb = 256                      # a new checkpoint after so much log, each entry counted 4 KiB longer
+//! replay_mb = 256                      # a new checkpoint after so much log, each entry counted 4 KiB longer, a day-end by its work
 //! segment_mb = 64                      # a file of the log; at least 4
 //! kept_entries = 128                   # log entries (of up to 1 MiB) kept behind a checkpoint for late members
 //!

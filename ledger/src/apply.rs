@@ -30,6 +30,10 @@ const CHECKPOINT_PATIENCE: Duration = Duration::from_micros(200);
 /// How long the thread waits for the seal thread before it asks whether the disk is full.
 const SEAL_PATIENCE: Duration = Duration::from_millis(20);
 
+/// A ledger that is closed writes a checkpoint once one of so many parts of what makes it due was logged. Less is applied again sooner than the pages
+/// that it has changed are written.
+const CLOSING_PARTS: u64 = 8;
+
 /// Something that wants to read the shard between two commits.
 pub(crate) type Read = Box<dyn FnOnce(&Shard) + Send>;
 
@@ -56,7 +60,7 @@ pub(crate) struct Apply {
 pub(crate) struct Progress {
     /// What a restart would apply again, but for what a running checkpoint will hold.
     bytes_since_checkpoint: u64,
-    /// Of the last entry that was applied since the start.
+    /// Of the last entry that was applied, or where the log ended when it was opened.
     segment: Option<SegmentNumber>,
     checkpoint_is_running: bool,
     pages_are_pending: bool,
@@ -72,9 +76,9 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// After a restart that has replayed so many bytes of commands.
-    pub(crate) fn after(replayed_bytes: u64) -> Self {
-        Self { bytes_since_checkpoint: replayed_bytes, ..Self::default() }
+    /// After a restart that has replayed so many bytes of commands, up to this segment.
+    pub(crate) fn after(replayed_bytes: u64, segment: SegmentNumber) -> Self {
+        Self { bytes_since_checkpoint: replayed_bytes, segment: Some(segment), ..Self::default() }
     }
 }
 
@@ -84,6 +88,26 @@ impl Apply {
         self.publish_expiry();
         while let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.work(durable))) {
             self.go_on_without_the_command(panic);
+        }
+        self.close();
+    }
+
+    /// Leaves little for the next opening to replay: the checkpoint under way is finished, and another one holds what came since.
+    fn close(&mut self) {
+        // A checkpoint stands on sealed history.
+        if self.progress.broken.is_some() || !self.progress.unsealed.is_empty() {
+            return;
+        }
+        self.copy_all_pages();
+        if self.progress.bytes_since_checkpoint > self.checkpoint_bytes / CLOSING_PARTS {
+            self.begin_checkpoint();
+            self.copy_all_pages();
+        }
+    }
+
+    fn copy_all_pages(&mut self) {
+        while self.progress.pages_are_pending {
+            self.copy_pages();
         }
     }
 
@@ -155,6 +179,7 @@ impl Apply {
                 self.progress.bytes_since_checkpoint += command.encode().1.len() as u64;
                 self.shard.apply(logged.index, &command, logged.stamp)
             };
+            self.progress.bytes_since_checkpoint += self.shard.take_day_end_bytes();
             if let Err(fault) = &result {
                 self.progress.broken = Some(fault.clone());
             }
@@ -233,11 +258,14 @@ impl Apply {
     }
 
     fn begin_checkpoint_if_due(&mut self) {
-        let Some(segment) = self.progress.segment else { return };
         let due = self.progress.bytes_since_checkpoint >= self.checkpoint_bytes;
-        if !due || self.progress.checkpoint_is_running || self.progress.broken.is_some() {
-            return;
+        if due && !self.progress.checkpoint_is_running && self.progress.broken.is_none() {
+            self.begin_checkpoint();
         }
+    }
+
+    fn begin_checkpoint(&mut self) {
+        let Some(segment) = self.progress.segment else { return };
         let (header, pages) = self.shard.freeze(segment);
         let _stopped = self.to_checkpoint.send(CheckpointWork::Begin(Box::new(header)));
         let _stopped = self.to_checkpoint.send(CheckpointWork::Pages(pages));

@@ -40,8 +40,8 @@ const INDEX_PATIENCE: Duration = Duration::from_secs(1);
 pub struct Options {
     /// Commands that may wait for the log thread; more callers block.
     pub queue_commands_max: usize,
-    /// A checkpoint begins when so many bytes were logged since the last one; restart replays at most twice as
-    /// much.
+    /// A checkpoint begins when so many bytes were logged since the last one, a day-end counted by its work; a restart after a crash replays at most
+    /// twice as much, one after the ledger was dropped an eighth.
     pub checkpoint_bytes: u64,
     /// Whether transfers by reference and accounts by customer are indexed; without, they are looked for.
     pub secondary_indexes: bool,
@@ -148,7 +148,7 @@ impl Durable {
             to_checkpoint,
             next_expiry: Arc::clone(&next_expiry),
             checkpoint_bytes: options.checkpoint_bytes,
-            progress: Progress::after(replayed_bytes),
+            progress: Progress::after(replayed_bytes, log.wal.segment()),
             recoverer,
         };
         let mut threads = vec![
@@ -285,7 +285,7 @@ impl Durable {
 }
 
 impl Drop for Durable {
-    /// Waits until what was submitted is durable, applied and answered.
+    /// Waits until what was submitted is durable, applied and answered, and until a checkpoint holds it where it is much.
     fn drop(&mut self) {
         self.submissions = None;
         self.room.close();

@@ -58,7 +58,7 @@ pub(crate) struct Recovered {
     pub(crate) store: PageStore,
     pub(crate) wal: Wal,
     pub(crate) recovery: Recovery,
-    /// How many bytes of commands were replayed.
+    /// How many bytes of commands were replayed, day-ends counted by their work.
     pub(crate) replayed_bytes: u64,
     pub(crate) unreadable: Vec<UnreadableEntry>,
     /// What recovers the book again, should a command fail.
@@ -239,7 +239,7 @@ impl<'a> LogReplay<'a> {
         self.is_applying = false;
         self.reply = Some(reply);
         self.replayed_entries += 1;
-        self.replayed_bytes += entry.body.len() as u64;
+        self.replayed_bytes += entry.body.len() as u64 + self.shard.take_day_end_bytes();
         Ok(())
     }
 

@@ -6,6 +6,8 @@
 
 use crate::fault::{Answer, Fault, words};
 use fen_book::home::Slots;
+use fen_book::loan::command::LoanReply;
+use fen_book::loan::day_end::DayEndReply;
 use fen_book::purpose::{PayeeElsewhere, PaymentStep};
 use fen_book::snapshot::{Header, Restore, TablePage};
 use fen_book::{
@@ -56,6 +58,25 @@ pub struct Shard {
     applied: LogIndex,
     replay_from: SegmentNumber,
     next_to_seal: u32,
+    day_end_work: DayEndWork,
+}
+
+/// What day-ends have done, as bytes of transfers that take about as long to apply: their commands are a few bytes, whatever they cause.
+#[derive(Default)]
+struct DayEndWork {
+    /// Of the one that is under way.
+    begun: u64,
+    /// Of those that are done, and that nobody has asked for yet.
+    done: u64,
+}
+
+impl DayEndWork {
+    fn add(&mut self, chunk: &DayEndReply, records: u64) {
+        self.begun += records.max(u64::from(chunk.loans)) * size_of::<Transfer>() as u64;
+        if chunk.is_done {
+            self.done += std::mem::take(&mut self.begun);
+        }
+    }
 }
 
 impl Shard {
@@ -92,6 +113,7 @@ impl Shard {
                 applied,
                 replay_from,
                 next_to_seal,
+                day_end_work: DayEndWork::default(),
             });
         }
         // What follows the header belongs to the owner of the log.
@@ -126,6 +148,7 @@ impl Shard {
             applied: LogIndex::new(header.applied),
             replay_from: SegmentNumber::new(header.replay_from),
             next_to_seal: header.book.chunk,
+            day_end_work: DayEndWork::default(),
         })
     }
 
@@ -179,9 +202,19 @@ impl Shard {
     pub fn apply(&mut self, index: LogIndex, command: &Command<'_>, stamp: Stamp) -> Answer<Reply> {
         assert!(index.get() == self.applied.get() + 1, "entries are applied in order, none left out");
         let prefetch = self.prefetch(command)?;
+        let first = self.book.tail().next_number();
         let reply = self.book.apply(command, stamp, &prefetch);
         self.applied = index;
+        if let Reply::Loans(LoanReply::DayEnd(chunk)) = &reply {
+            self.day_end_work.add(chunk, self.book.tail().next_number().get() - first.get());
+        }
         Ok(reply)
+    }
+
+    /// What day-ends have done since this was asked last, as bytes of transfers that take about as long to apply again. One that is under way
+    /// counts when it is done, so that no checkpoint begins for it in its midst.
+    pub fn take_day_end_bytes(&mut self) -> u64 {
+        std::mem::take(&mut self.day_end_work.done)
     }
 
     /// What storage knows of what a command names.

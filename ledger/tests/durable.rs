@@ -1,9 +1,17 @@
 //! A ledger in a directory: closed and opened again, with and without a checkpoint, it holds the same books.
 
+#![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
+
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::{LoanAct, LoanOrder, Opening};
+use fen_book::loan::product::{Product, StatedTerms};
 use fen_ledger::{
-    Account, AccountFilter, AccountFlags, AccountId, Amount, Answer, Code, CreateTransferStatus, Fault,
-    Ledger, LedgerCode, Options, QueryFilter, Transfer, TransferFlags, TransferId,
+    Account, AccountFilter, AccountFlags, AccountId, Amount, Answer, BusinessDate, Code,
+    CreateTransferStatus, Fault, Ledger, LedgerCode, Options, QueryFilter, Transfer, TransferFlags,
+    TransferId,
 };
+use fen_terms::{Percent, Period, PeriodUnit, Rate};
+use std::path::Path;
 
 const ACCOUNTS: u128 = 50;
 
@@ -75,6 +83,66 @@ fn a_ledger_opened_again_holds_the_same_books() {
         fill(&ledger, 1..30_000).unwrap();
         assert_eq!(ledger.digest().unwrap(), digest, "what was sent again changed nothing");
     }
+}
+
+/// Entries that the next opening applies again.
+fn replayed(directory: &Path, checkpoint_bytes: u64) -> u64 {
+    Ledger::open_with(directory, &options(checkpoint_bytes)).unwrap().recovery().replayed_entries
+}
+
+#[test]
+fn a_ledger_that_is_closed_leaves_little_to_replay() {
+    let directory = tempfile::tempdir().unwrap();
+    let ledger = Ledger::open_with(directory.path(), &options(1 << 40)).unwrap();
+    ledger.create_accounts(&(1..=ACCOUNTS).map(account).collect::<Vec<_>>()).unwrap();
+    // 2.6 MB of log: no checkpoint is due in either case.
+    fill(&ledger, 1..20_000).unwrap();
+    let digest = ledger.digest().unwrap();
+    drop(ledger);
+    assert!(replayed(directory.path(), 32 << 20) > 0);
+    assert!(replayed(directory.path(), 16 << 20) > 0, "so little was left to the log");
+    assert_eq!(replayed(directory.path(), 16 << 20), 0, "also who has only read writes a checkpoint");
+    assert_eq!(Ledger::open(directory.path()).unwrap().digest().unwrap(), digest);
+}
+
+#[test]
+fn day_ends_count_towards_a_checkpoint_by_their_work() {
+    const CHECKPOINT_BYTES: u64 = 1 << 20;
+    let directory = tempfile::tempdir().unwrap();
+    let ledger = Ledger::open_with(directory.path(), &options(CHECKPOINT_BYTES)).unwrap();
+    ledger.create_accounts(&[account(1)]).unwrap();
+    let terms = StatedTerms {
+        rate: Some(Rate::annual(Percent::parse("12").unwrap())),
+        periods: Some(30),
+        period: Some(Period { unit: PeriodUnit::Day, every: 1 }),
+        ..StatedTerms::default()
+    };
+    let product = Product { id: 7, ledger: LedgerCode::new(156), terms, ..Product::default() };
+    ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
+    let lend = |id| {
+        let opening = Opening {
+            product_id: 7,
+            account_id: AccountId::new(1),
+            amount: Amount::new(90_000),
+            ..Opening::default()
+        };
+        LoanOrder {
+            id,
+            loan_id: id,
+            effective_on: BusinessDate::new(20_000),
+            act: LoanAct::Disburse(Box::new(opening)),
+        }
+    };
+    ledger.loans(&LoanCommand::Orders((1..=200).map(lend).collect())).unwrap();
+    drop(ledger);
+    assert!(replayed(directory.path(), CHECKPOINT_BYTES) > 0);
+
+    let ledger = Ledger::open_with(directory.path(), &options(CHECKPOINT_BYTES)).unwrap();
+    for day in 20_000..20_010 {
+        ledger.loans(&LoanCommand::DayEnd { through: BusinessDate::new(day), loans_max: 0 }).unwrap();
+    }
+    drop(ledger);
+    assert_eq!(replayed(directory.path(), CHECKPOINT_BYTES), 0);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use crate::codec::{BytesReader, Ink};
 use crate::executor::Executor;
 use crate::machine::{Job, MachineHandle, Mark, StateMachine, StateSnapshot, StateSnapshotContent};
+use crate::replay::Replay;
 use crate::words::{LogId, LogPlace, MachineAnswer, Members, Membership, Peer, StoredMembership, Types};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
@@ -11,48 +12,13 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 
 pub(crate) type Snapshot = openraft::type_config::alias::SnapshotOf<Types, Arc<dyn StateSnapshotContent>>;
 pub(crate) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<Types>;
 
 /// An entry takes as long to apply again as so many bytes of large ones: some 27 us, whatever is in it.
 const ENTRY_BYTES: u64 = 4 << 10;
-
-/// What a restart would have to apply again, in bytes of log since the last snapshot.
-#[derive(Default)]
-pub(crate) struct Replay {
-    bytes: AtomicU64,
-    bytes_max: u64,
-    /// Rung when it has become too much.
-    is_long: Notify,
-}
-
-impl Replay {
-    pub(crate) fn up_to(bytes_max: u64) -> Self {
-        Self { bytes_max, ..Self::default() }
-    }
-
-    fn add(&self, bytes: u64) {
-        let before = self.bytes.fetch_add(bytes, Ordering::Relaxed);
-        if before < self.bytes_max && before.saturating_add(bytes) >= self.bytes_max {
-            self.is_long.notify_one();
-        }
-    }
-
-    pub(crate) fn begin_again(&self) {
-        self.bytes.store(0, Ordering::Relaxed);
-    }
-
-    pub(crate) async fn is_long(&self) {
-        self.is_long.notified().await;
-    }
-
-    pub(crate) fn is_still_long(&self) -> bool {
-        self.bytes.load(Ordering::Relaxed) >= self.bytes_max
-    }
-}
 
 /// See the module.
 pub(crate) struct Adapter {
@@ -72,7 +38,7 @@ impl Adapter {
     ) -> io::Result<(Self, MachineHandle)> {
         let mark = machine.mark();
         let (last, membership) = unmark(&mark)?;
-        let desk = MachineHandle::start(executor, name, machine)?;
+        let desk = MachineHandle::start(executor, name, machine, replay.clone())?;
         Ok((Self { desk: desk.clone(), last, membership, replay }, desk))
     }
 

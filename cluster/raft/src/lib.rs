@@ -44,6 +44,7 @@ mod peer_logs;
 pub mod planted;
 #[cfg(not(test))]
 mod receive;
+mod replay;
 #[cfg(not(test))]
 mod site;
 mod status;

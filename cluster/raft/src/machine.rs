@@ -6,6 +6,7 @@
 use crate::any_answer::MachineView;
 use crate::codec::Ink;
 use crate::executor::Executor;
+use crate::replay::Replay;
 use crate::words::{
     EntryBatch, LogPlace, MachineAnswer, Members, Membership, Peer, SnapshotPart, StoredMembership, Types,
 };
@@ -113,6 +114,10 @@ pub trait StateMachine: Any + Send {
         entry_batch: &EntryBatch,
         audience: Audience,
     ) -> io::Result<MachineAnswer>;
+    /// Work that entries have caused beyond their length since this was asked last, as bytes of ordinary ones: a restart would do it again.
+    fn take_extra_bytes(&mut self) -> u64 {
+        0
+    }
     /// Whether it can be looked at. After a fault of a disk it can; not where applying was broken off half-way.
     fn is_sound(&self) -> bool {
         true
@@ -176,9 +181,15 @@ fn stopped() -> io::Error {
 
 impl MachineHandle {
     /// Starts the worker; it ends when the last desk is gone.
-    pub(crate) fn start(executor: &Executor, name: &str, machine: Box<dyn StateMachine>) -> io::Result<Self> {
+    pub(crate) fn start(
+        executor: &Executor,
+        name: &str,
+        machine: Box<dyn StateMachine>,
+        replay: Arc<Replay>,
+    ) -> io::Result<Self> {
         let (jobs, queue) = mpsc::channel(JOBS_MAX);
-        executor.hire(name, work(executor.clone(), machine, queue))?;
+        let worker = Worker { machine, replay, fault: None, under_way: None };
+        executor.hire(name, work(executor.clone(), worker, queue))?;
         Ok(Self(jobs))
     }
 
@@ -211,8 +222,7 @@ fn note<T>(fault: &mut Option<String>, done: &io::Result<T>) {
     }
 }
 
-async fn work(executor: Executor, machine: Box<dyn StateMachine>, mut queue: mpsc::Receiver<Job>) {
-    let mut worker = Worker { machine, fault: None, under_way: None };
+async fn work(executor: Executor, mut worker: Worker, mut queue: mpsc::Receiver<Job>) {
     loop {
         let job = if worker.under_way.is_some() {
             match queue.try_recv() {
@@ -240,6 +250,7 @@ async fn work(executor: Executor, machine: Box<dyn StateMachine>, mut queue: mps
 /// What the worker has.
 struct Worker {
     machine: Box<dyn StateMachine>,
+    replay: Arc<Replay>,
     /// The first fault. After it the state is not what the log says; nothing more is applied or answered.
     fault: Option<String>,
     /// Who waits for the checkpoint under way.
@@ -298,6 +309,7 @@ impl Worker {
         metrics::histogram!("fen_apply_seconds").record(begun.elapsed().as_secs_f64());
         match applied {
             Ok(reply) => {
+                self.replay.add(self.machine.take_extra_bytes());
                 if let Some(answer) = answer {
                     answer.send(reply);
                 }
@@ -374,8 +386,13 @@ mod tests {
     fn after_a_failed_checkpoint_there_is_no_other() {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
-            let desk =
-                MachineHandle::start(&Executor::Threads, "unlucky", Box::new(Unlucky::default())).unwrap();
+            let desk = MachineHandle::start(
+                &Executor::Threads,
+                "unlucky",
+                Box::new(Unlucky::default()),
+                Arc::default(),
+            )
+            .unwrap();
             let checkpoint = |done| Job::Checkpoint(Mark::default(), done);
             let first = desk.ask(checkpoint).await.err().unwrap().to_string();
             let second = desk.ask(checkpoint).await.err().unwrap().to_string();

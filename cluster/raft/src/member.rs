@@ -3,7 +3,7 @@
 //! What it is asked is boxed: so the replication, which is large, is compiled here and not once more with each crate that has a
 //! machine of its own.
 
-use crate::adapter::{Adapter, Replay};
+use crate::adapter::Adapter;
 use crate::any_answer::MachineView;
 use crate::clock::{self, HeartbeatClock};
 use crate::idle::Activity;
@@ -14,6 +14,7 @@ use crate::machine::{Look, MachineHandle, StateMachine};
 use crate::network::Network;
 #[cfg(feature = "planted")]
 use crate::planted::{self, Bug};
+use crate::replay::Replay;
 use crate::site::Site;
 use crate::status::{GroupFault, GroupStatus};
 use crate::words::{

@@ -499,6 +499,10 @@ impl StateMachine for ShardMachine {
         Ok(MachineAnswer(packed.freeze()))
     }
 
+    fn take_extra_bytes(&mut self) -> u64 {
+        self.books.shard_mut().take_day_end_bytes()
+    }
+
     fn is_sound(&self) -> bool {
         !self.is_broken
     }

@@ -1,7 +1,19 @@
-//! Memory in huge pages, for programs that move much of it for long: a tenth more transfers with 10,000 accounts on one node.
+//! Memory in huge pages, for programs that move much of it for long, or take much of it at once: a tenth more transfers with 10,000 accounts on one
+//! node, and large books that open sooner.
 //!
 //! The C library asks the system for them where a variable says so at the start of a program, and at no other time. So the program
 //! takes its own place once: the same process with the same arguments. Who sets the variable himself, even to nothing, is left alone.
+
+use std::path::Path;
+
+/// Books are large from a checkpoint of this size on: some million accounts.
+const LARGE_BYTES: u64 = 64 << 20;
+
+/// Whether the books in a directory take much memory.
+pub(crate) fn are_large(directory: &Path) -> bool {
+    let Ok(files) = std::fs::read_dir(directory.join("checkpoint")) else { return false };
+    files.flatten().filter_map(|file| file.metadata().ok()).any(|file| file.len() >= LARGE_BYTES)
+}
 
 /// Starts the program anew with huge pages, where there is something to gain; comes back where not.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]

@@ -86,6 +86,7 @@ mod words;
 
 use clap::{Parser, Subcommand};
 use exit::{Exit, Failure};
+use std::path::Path;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::LazyLock;
@@ -177,7 +178,8 @@ enum Command {
 
 fn main() -> ExitCode {
     let fen: Fen = words::parse();
-    if matches!(fen.command, Command::Start(_) | Command::Bench(_)) {
+    let has_large_books = || given("--data").is_some_and(|data| huge_pages::are_large(Path::new(&data)));
+    if matches!(fen.command, Command::Start(_) | Command::Bench(_)) || has_large_books() {
         huge_pages::take();
     }
     fen_loadgen::built_from(env!("FEN_COMMIT"), env!("FEN_PROFILE"));
@@ -202,13 +204,16 @@ fn main() -> ExitCode {
 
 /// The books that this command was given, as arguments for the next one.
 fn given_books() -> String {
-    let given: Vec<String> = std::env::args_os().filter_map(|argument| argument.into_string().ok()).collect();
-    let option = |name: &&str| {
-        let place = given.iter().position(|argument| argument.split('=').next() == Some(*name))?;
-        let value = given[place].split_once('=').map(|(_, value)| value.to_owned());
-        Some(format!(" {name} {}", print::pasted(&value.or_else(|| given.get(place + 1).cloned())?)))
-    };
+    let option = |name: &&str| Some(format!(" {name} {}", print::pasted(&given(name)?)));
     ["--data", "--endpoint", "--certificates"].iter().filter_map(option).collect()
+}
+
+/// The value of an option, whichever command it belongs to.
+fn given(name: &str) -> Option<String> {
+    let given: Vec<String> = std::env::args_os().filter_map(|argument| argument.into_string().ok()).collect();
+    let place = given.iter().position(|argument| argument.split('=').next() == Some(name))?;
+    let value = given[place].split_once('=').map(|(_, value)| value.to_owned());
+    value.or_else(|| given.get(place + 1).cloned())
 }
 
 /// Whether a command writes what only its user may read.

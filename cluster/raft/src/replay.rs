@@ -1,0 +1,38 @@
+//! How long a restart would take to apply the log again, counted in bytes: it says when a snapshot is due.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use tokio::sync::Notify;
+
+/// What a restart would have to apply again, in bytes of log since the last snapshot.
+#[derive(Default)]
+pub(crate) struct Replay {
+    bytes: AtomicU64,
+    bytes_max: u64,
+    /// Rung when it has become too much.
+    is_long: Notify,
+}
+
+impl Replay {
+    pub(crate) fn up_to(bytes_max: u64) -> Self {
+        Self { bytes_max, ..Self::default() }
+    }
+
+    pub(crate) fn add(&self, bytes: u64) {
+        let before = self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        if before < self.bytes_max && before.saturating_add(bytes) >= self.bytes_max {
+            self.is_long.notify_one();
+        }
+    }
+
+    pub(crate) fn begin_again(&self) {
+        self.bytes.store(0, Ordering::Relaxed);
+    }
+
+    pub(crate) async fn is_long(&self) {
+        self.is_long.notified().await;
+    }
+
+    pub(crate) fn is_still_long(&self) -> bool {
+        self.bytes.load(Ordering::Relaxed) >= self.bytes_max
+    }
+}
