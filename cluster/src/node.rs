@@ -47,7 +47,7 @@ pub(crate) mod standby;
 pub(crate) mod upgrade;
 
 use crate::ask::{self, Ask};
-use crate::directory::{DirectoryChange, NodeEntry, REPLICAS_WANTED, SHARDS_MAX};
+use crate::directory::{Directory, DirectoryChange, NodeEntry, REPLICAS_WANTED, SHARDS_MAX};
 use crate::fault::ServeFault;
 use crate::shard::membership::status_message;
 use access::Control;
@@ -175,7 +175,11 @@ impl NodeContext {
                 "the cluster has been founded before, with {} nodes and {shards} shards: fen cluster add-node, add-shard",
                 known.nodes.len()
             );
-            return if is_this { Ok(()) } else { refused(reason) };
+            return if is_this {
+                self.wait_for_rules(known.behaviour, deadline).await
+            } else {
+                refused(reason)
+            };
         }
         let group = self.router.directory_group().ok_or(ServeFault::NotLeader(None))?;
         group.found(&members).await?;
@@ -202,7 +206,18 @@ impl NodeContext {
                 tracing::warn!(%fault, "the cluster begins with its first behaviour: fen cluster upgrade");
             }
         }
-        Ok(())
+        self.wait_for_rules(self.router.directory_now(deadline).await?.behaviour, deadline).await
+    }
+
+    /// Waits until a version is in every shard's log: what came before that would go by the first rules, a loan for all its life.
+    async fn wait_for_rules(&self, version: u16, deadline: Instant) -> Result<(), ServeFault> {
+        let is_in_force =
+            |directory: &Directory| directory.shards.iter().all(|shard| shard.behaviour >= version);
+        if self.router.directory_becomes(is_in_force, deadline).await {
+            return Ok(());
+        }
+        let reason = "the cluster is founded, and not all of its shards have begun yet: ask again";
+        Err(ServeFault::Unavailable(reason.to_owned()))
     }
 
     /// Hands a group's leadership over.

@@ -93,6 +93,16 @@ async fn restored_behaves_as_it_did(test_cluster: &TestCluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_new_cluster_takes_its_first_order_by_the_newest_rules() {
+    let test_cluster = TestCluster::found(4, None).await;
+    // The node that was asked to found it knows; others may hear a moment later.
+    let directories = test_cluster.nodes.iter().flatten().map(|node| node.office().router.directory());
+    let oldest =
+        directories.filter_map(|directory| directory.shards.iter().map(|shard| shard.behaviour).min());
+    assert_eq!(oldest.max(), Some(Release::THIS.behaviour));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_is_renewed_node_by_node_and_then_behaves_anew() {
     let limits = Limits { replay_mb: 1, ..Limits::default() };
     let mut test_cluster = TestCluster::found_with(2, None, &limits).await;
