@@ -7,6 +7,7 @@
 //! | [`books`] | accounts, transfers and history, and what is on its way to other shards |
 //! | [`crossing`] | the steps of a transfer from one shard to another |
 //! | [`passed_over`] | commands that fail an assertion, and how members agree to go on without one |
+//! | `new_ids` | ids of loans, receivables and decisions that the leader is about to take |
 //! | `reads` | answers questions, on the leader or on any member |
 //! | `slot_ownership` | whose customers the shard serves, after a split |
 //! | `snapshot`, [`vault`] | copies of the books for backups and new members; where the books lie on disk |
@@ -17,6 +18,7 @@ pub mod crossing;
 pub mod kind;
 pub mod machine;
 pub(crate) mod membership;
+pub(crate) mod new_ids;
 pub mod passed_over;
 pub mod proposer;
 pub(crate) mod reads;

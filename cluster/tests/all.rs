@@ -13,4 +13,5 @@ mod old_disks;
 mod second_site;
 mod shard_split;
 mod test_cluster;
+mod unique_ids;
 mod upgrade;

@@ -216,3 +216,34 @@ async fn a_damaged_backup_is_named_and_mended_by_the_next() {
     let taken = backup::take_checked(&test_cluster.client, last, true, &unheard).await.unwrap();
     assert_eq!(taken.damaged, Vec::<String>::new());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_says_that_the_disk_of_archived_history_is_away() {
+    let test_cluster = TestCluster::found(1, None).await;
+    test_cluster.open(&[BANK, customer(1)]).await;
+    let client = &test_cluster.client;
+    let payments: Vec<Transfer> = (1..=66_000).map(|id| pay(id, BANK, customer(1), 1)).collect();
+    for batch in payments.chunks(fen_book::EVENTS_MAX) {
+        client.create_transfers(batch).await.unwrap();
+    }
+    let is_archived = async {
+        let mut moved = 0;
+        while moved < 3 {
+            let members = client.archive(fen_book::BusinessDate::new(80_000)).await.unwrap();
+            moved += members.iter().map(|member| member.moved).sum::<u32>();
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(1), is_archived).await.expect("each member seals a segment");
+    let rename = |from: &str, to: &str| {
+        for config in &test_cluster.configs {
+            let journal = config.data.join("shards/1/journal");
+            std::fs::rename(journal.join(from), journal.join(to)).unwrap();
+        }
+    };
+    let (folder, unheard) = (tempfile::tempdir().unwrap(), |_progress: Progress| {});
+    rename("archive", "away");
+    let fault = backup::take(client, folder.path(), false, &unheard).await.unwrap_err().to_string();
+    assert!(fault.contains("shard 1 on node") && fault.contains("there?"), "{fault}");
+    rename("away", "archive");
+    backup::take(client, folder.path(), false, &unheard).await.unwrap();
+}

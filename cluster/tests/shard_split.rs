@@ -13,20 +13,9 @@ use fen_cluster::Limits;
 use fen_ledger::TurnoverAsked;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use test_cluster::{BANK, TestCluster, customer, keep_paying, pay, post};
+use test_cluster::{BANK, PRODUCT, TestCluster, ask, customer, keep_paying, pay, post};
 
 const CUSTOMERS: u64 = 16;
-
-const PRODUCT: &str = r#"{"op":"put_product","id":"7","ledger":156,"daily_rate":"0.05","periods":5,
-    "period":{"unit":"month","every":1},"amortisation":"equal_principal","day_count":"act/365",
-    "rounding":{"mode":"half_even","to":"1"}}"#;
-
-/// The name of what became of a command.
-async fn ask(client: &Client, json: &str) -> String {
-    let reply = client.execute(json).await.unwrap();
-    let reply: serde_json::Value = serde_json::from_str(&reply).unwrap();
-    reply["results"][0]["status"].as_str().unwrap_or_else(|| panic!("{json}: {reply}")).to_owned()
-}
 
 /// Everybody has a thousand in one account, and a loan paid out to another one.
 async fn funded(test_cluster: &TestCluster) {

@@ -102,6 +102,12 @@ questions! {
     Quick ReceivablePayments;
     /// Answered by [`wire::Ids`]: those of the loans that the shard has.
     Quick LoansHere(ids: wire::Ids) = 72;
+    /// Whether the ids of some loans are free on this shard; answered by a byte, see `shard/new_ids.rs`.
+    Quick LoanIdState(ids: wire::Ids);
+    /// The same of receivables.
+    Quick ReceivableIdState(ids: wire::Ids);
+    /// The same of credit decisions.
+    Quick DecisionIdState(ids: wire::Ids);
     /// Answered by [`wire::TrialBalance`].
     Whole Totals = 73;
     /// Adds the books up again; answered by [`wire::MemberAudit`].

@@ -1,12 +1,14 @@
 //! Deposit products, and what is agreed on accounts: products go through the directory as loan products do, so that a shard that is
 //! added later has them too; the rest goes to the shard of its account.
 
-use super::receivables::{confirms, is_sale};
+use super::receivables::is_sale;
 use super::{Call, Gateway, not_founded};
+use crate::ask::ShardQuestion;
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, ProductEntry};
 use crate::fault::ServeFault;
 use crate::shard::kind;
+use crate::shard::new_ids::{confirmed_receivable, recorded_decision};
 use data_encoding::HEXLOWER;
 use fen_api::wire;
 use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
@@ -16,7 +18,9 @@ use fen_book::deposit::product::{DepositProduct, DepositRole, deposit_control_ac
 use fen_book::home::{Home, home};
 use fen_book::loan::order::LoanOrder;
 use fen_book::{AccountId, Behaviour, BusinessDate};
+use fen_json::report::Report;
 use fen_raft::GroupId;
+use std::collections::BTreeMap;
 
 /// How the directory calls a deposit product: no loan product has such an id.
 fn name_of(id: u128) -> String {
@@ -25,6 +29,23 @@ fn name_of(id: u128) -> String {
 
 fn told(status: Status) -> wire::Result {
     wire::Result { timestamp: 0, status: u32::from(status.number()), name: status.name().to_owned() }
+}
+
+/// Orders that the gateway refuses itself, by their places.
+type Refusals = BTreeMap<usize, Status>;
+
+/// The orders that go to shards.
+fn without<T>(refusals: &Refusals, orders: Vec<T>) -> Vec<T> {
+    let others = orders.into_iter().enumerate().filter(|(place, _)| !refusals.contains_key(place));
+    others.map(|(_, order)| order).collect()
+}
+
+/// Their results, with the refusals in their places.
+fn with_refusals(refusals: Refusals, mut results: Vec<wire::Result>) -> Vec<wire::Result> {
+    for (place, status) in refusals {
+        results.insert(place, told(status));
+    }
+    results
 }
 
 impl Gateway {
@@ -96,14 +117,10 @@ impl Gateway {
         let mut kept = self.kept_by_parties(directory, &orders, call).await?;
         let closing = self.closes_holders(directory, &orders, call).await?;
         kept.extend(closing.into_iter().map(|place| (place, Status::CustomerHasAReceivable)));
+        kept.extend(self.decided_elsewhere(directory, &orders, call).await?);
         if !kept.is_empty() {
-            let others = orders.into_iter().enumerate().filter(|(place, _)| !kept.contains_key(place));
-            let others = others.map(|(_, order)| order).collect();
-            let mut results = Box::pin(self.agree_admitted(directory, others, call)).await?;
-            for (place, status) in kept {
-                results.insert(place, told(status));
-            }
-            return Ok(results);
+            let results = Box::pin(self.agree_admitted(directory, without(&kept, orders), call)).await?;
+            return Ok(with_refusals(kept, results));
         }
         let opens = |order: &&AgreementOrder| matches!(order.act, AgreementAct::OpenDeposit { .. });
         let dates = orders.iter().filter(opens).map(|order| order.effective_on);
@@ -112,7 +129,7 @@ impl Gateway {
         let confirmed = self.confirmed_before(directory, &orders, call).await?;
         let at_home = |order: AgreementOrder| {
             // The shard that has a receivable of this id says that it does, also where somebody else is to owe the new one.
-            let known = confirms(&order).and_then(|id| confirmed.get(&id).copied());
+            let known = confirmed_receivable(&order).and_then(|id| confirmed.get(&id).copied());
             Ok((shard_of(directory, known.unwrap_or(order.account_id))?, order))
         };
         let orders = orders.into_iter().map(at_home).collect::<Result<Vec<_>, ServeFault>>()?;
@@ -133,7 +150,7 @@ impl Gateway {
 
     /// Loans that are paid out on the decisions that come with them: one command of their shard does both.
     async fn lend(&self, loans: Vec<DecidedLoan>, call: &Call) -> Result<Vec<wire::Result>, ServeFault> {
-        self.directory_that_knows(Behaviour::FOURTH, call).await?;
+        let directory = self.directory_that_knows(Behaviour::FOURTH, call).await?;
         let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
         let orders: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
         self.admit(CommandContent::Agreements(&decisions), call).await?;
@@ -142,11 +159,41 @@ impl Gateway {
             self.agree(decisions, call).await?;
             return Err(refusal);
         }
+        let kept = self.decided_elsewhere(&directory, &decisions, call).await?;
         let loans = self.shards_for(&orders, call).await?.into_iter().zip(loans).collect();
         let encode = |loans| AgreementCommand::Lend(loans).encode();
-        let lent = self.submit_orders(loans, kind::AGREEMENTS, encode, call).await;
+        let lent = self.submit_orders(without(&kept, loans), kind::AGREEMENTS, encode, call).await;
+        let lent = lent.map(|results| with_refusals(kept, results));
         self.settle_day(&lent, call).await;
         lent
+    }
+
+    /// The places of decisions under an id that another shard than their customer's has: it is unique over all shards.
+    async fn decided_elsewhere(
+        &self,
+        directory: &Directory,
+        orders: &[AgreementOrder],
+        call: &Call,
+    ) -> Result<Refusals, ServeFault> {
+        let decided =
+            orders.iter().enumerate().filter_map(|(place, order)| Some((place, recorded_decision(order)?)));
+        let (places, ids): (Vec<usize>, Vec<u128>) = decided.unzip();
+        let mut refusals = Refusals::new();
+        if ids.is_empty() || directory.shards.len() < 2 {
+            return Ok(refusals);
+        }
+        let question = ShardQuestion::Report(wire::Command { json: Report::Decisions(ids).line() });
+        let found = self.ask_all_for::<wire::LoanDocuments>(&question, &call.of_leaders()).await?;
+        for (index, place) in places.into_iter().enumerate() {
+            let has_it =
+                |part: &wire::LoanDocuments| part.found.get(index).is_some_and(|one| one.json.is_some());
+            let holders: Vec<GroupId> =
+                found.iter().filter(|(_, part)| has_it(part)).map(|(group, _)| *group).collect();
+            if !holders.is_empty() && !holders.contains(&shard_of(directory, orders[place].account_id)?) {
+                refusals.insert(place, Status::ExistsWithDifferentDecision);
+            }
+        }
+        Ok(refusals)
     }
 
     /// What the bank itself decides, on every shard; one that is added later is part of one of them until then.

@@ -55,7 +55,12 @@ impl Gateway {
     ) -> Result<wire::BackupPiece, ServeFault> {
         let (node, group) = (NodeId(asked.node), GroupId(asked.group));
         let question = ShardQuestion::BackupPiece(asked);
-        let answer = self.office.router.ask_member(node, group, &question, call.deadline).await?;
+        let answer = match self.office.router.ask_member(node, group, &question, call.deadline).await {
+            Err(ServeFault::Refused(reason)) => {
+                return Err(ServeFault::Refused(format!("shard {} on {node}: {reason}", group.0)));
+            }
+            answer => answer?,
+        };
         ask::read(answer).map_err(ServeFault::Unavailable)
     }
 

@@ -8,6 +8,7 @@ use crate::directory::{Directory, DirectoryChange, ProductEntry};
 use crate::fault::ServeFault;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
+use crate::shard::new_ids::opened_loan;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::Operation;
@@ -189,7 +190,7 @@ impl Gateway {
         Arc::new(Caller::cluster()).does(opening).await.map(|_| ())
     }
 
-    /// Where each order goes: to the loan, if there is one; else to the borrower; a waiver or a reversal to its event.
+    /// Where each order goes: to the loan, if there is one; else to the borrower, or where an earlier order opens the loan; a waiver or a reversal to its event.
     async fn shards_of(
         &self,
         directory: &Directory,
@@ -212,13 +213,19 @@ impl Gateway {
         {
             homes.extend(here.ids.into_iter().map(|id| (records::wide(Some(id)), group)));
         }
+        let mut opened: BTreeMap<u128, GroupId> = BTreeMap::new();
         let home = |order: &LoanOrder| {
             let of_loan = loan_or_event(order).and_then(|id| homes.get(&id).copied());
             let of_borrower = || match home::home(order.act.account().unwrap_or(AccountId::ZERO)) {
                 Home::Slot(slot) => directory.shard_of(slot),
                 Home::Everywhere | Home::Inherited => None,
             };
-            of_loan.or_else(of_borrower).unwrap_or(first)
+            let of_opening = || opened.get(&order.loan_id).copied();
+            let group = of_loan.or_else(of_borrower).or_else(of_opening).unwrap_or(first);
+            if let Some(id) = opened_loan(order) {
+                opened.entry(id).or_insert(group);
+            }
+            group
         };
         Ok(orders.iter().map(home).collect())
     }

@@ -13,6 +13,7 @@ use crate::directory::{Directory, batch_split};
 use crate::fault::ServeFault;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
+use crate::shard::new_ids::confirmed_receivable;
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_book::agreement::command::{AgreementAct, AgreementCommand, AgreementOrder};
@@ -76,12 +77,6 @@ pub(super) fn new_holder(order: &ReceivableOrder) -> Option<AccountId> {
 /// Whether an order sells a part, so that a payment may have to cross shards.
 pub(super) fn is_sale(order: &AgreementOrder) -> bool {
     receivable_of(order).is_some_and(|order| order.act.sale().is_some())
-}
-
-/// The id of the receivable that an order confirms.
-pub(super) fn confirms(order: &AgreementOrder) -> Option<u128> {
-    let order = receivable_of(order)?;
-    matches!(order.act, ReceivableAct::Confirm { .. }).then_some(order.receivable_id)
 }
 
 fn is_paid(status: CreateTransferStatus) -> bool {
@@ -177,7 +172,7 @@ impl Gateway {
         orders: &[AgreementOrder],
         call: &Call,
     ) -> Result<BTreeMap<u128, AccountId>, ServeFault> {
-        let ids: BTreeSet<u128> = orders.iter().filter_map(confirms).collect();
+        let ids: BTreeSet<u128> = orders.iter().filter_map(confirmed_receivable).collect();
         if directory.shards.len() < 2 {
             return Ok(BTreeMap::new());
         }

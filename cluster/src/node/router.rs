@@ -4,6 +4,7 @@ mod directory;
 mod keepers;
 mod peers;
 mod sites;
+mod unique_ids;
 
 use super::access::{asked_for, named};
 use super::clocks::Clocks;
@@ -468,6 +469,9 @@ impl Router {
     async fn serve_here(&self, group: GroupId, question: Ask) -> Result<Bytes, ServeFault> {
         let proposer = self.proposer(group).ok_or(ServeFault::NotLeader(None))?;
         self.takes(&question)?;
+        if let Ask::Submit(command) = question {
+            return self.submit_here(&proposer, command).await;
+        }
         if let Ask::FollowerRead(read) = question {
             self.catch_up(group, &proposer).await?;
             return proposer.serve(Ask::StaleRead(read)).await;

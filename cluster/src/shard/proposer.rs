@@ -4,30 +4,26 @@
 //! waits a moment for those who were [just answered](BatchingDelay): a lone client never waits, and a crowd shares its round
 //! trips. What waits is bounded; past that the answer is `Busy`, at once.
 
+mod check;
+
 use crate::clock::ProposalClock;
 use crate::entry_batch::{self, BODY_BYTES_MAX, PackedCommand, Packer};
 use crate::environment::Environment;
 use crate::fault::ServeFault;
-use crate::shard::books::split_order::{self, SplitOrder};
 use crate::shard::books::{ELSEWHERE, refusal_in};
 use crate::shard::caller::{CALLER_ROOM, Caller, Written};
-use crate::shard::crossing::orders::{self, LegEnd, STEP_MAX, Verdict};
+use crate::shard::crossing::orders;
 use crate::shard::crossing::outcome_board::OutcomeBoard;
-use crate::shard::kind::{self, RecordBytes};
+use crate::shard::kind;
+use crate::shard::new_ids::{AnnouncedIds, Announcement};
 use crate::shard::passed_over::ShardFailures;
 use crate::shard::reads::AddedUp;
 use crate::shard::snapshot::SnapshotLeader;
 use crate::shard::tally::ClearingTally;
 use crate::shard::{ShardMachine, folder_of};
 use bytes::Bytes;
-use fen_access::allowed_sums::SumOrder;
-use fen_access::shard_grants::Update;
+use check::check;
 use fen_api::{BATCHING_DELAY_PATIENCE, BatchingDelay};
-use fen_book::agreement::command::AgreementCommand;
-use fen_book::clearing::clearing_account;
-use fen_book::loan::command::LoanCommand;
-use fen_book::non_money::BODY_MAX;
-use fen_book::{EVENTS_MAX, Transfer, TransferId};
 use fen_lookup::Lookup;
 use fen_net::NodeId;
 use fen_raft::{EntryBatch, Executor, ReplicationGroup, StateSnapshot};
@@ -78,6 +74,8 @@ struct Asker {
     _room: Option<OwnedSemaphorePermit>,
     /// While a backup's snapshot is taken, no step that another shard asks for is.
     _step: Option<OwnedRwLockReadGuard<()>>,
+    /// Other shards leave these ids alone, also where the caller has gone.
+    _new_ids: Option<Announcement>,
 }
 
 /// See the module. Cheap to clone.
@@ -100,6 +98,7 @@ pub struct Proposer {
     added_up: AddedUp,
     snapshot_leader: SnapshotLeader,
     tally: ClearingTally,
+    announced: AnnouncedIds,
     alarm: Arc<Notify>,
     /// Commands that are known to fail are not proposed again.
     failures: ShardFailures,
@@ -135,6 +134,7 @@ impl Proposer {
             added_up,
             snapshot_leader,
             tally: ClearingTally::default(),
+            announced: AnnouncedIds::default(),
             alarm: Arc::default(),
             failures: ShardFailures::default(),
         };
@@ -211,6 +211,15 @@ impl Proposer {
 
     /// Puts a command into the log; answers when it is applied, with what the book answered.
     pub async fn submit(&self, command: PackedCommand) -> Result<Bytes, ServeFault> {
+        self.submit_announced(command, None).await
+    }
+
+    /// The same for one that takes ids which are unique in the cluster.
+    pub(crate) async fn submit_announced(
+        &self,
+        command: PackedCommand,
+        new_ids: Option<Announcement>,
+    ) -> Result<Bytes, ServeFault> {
         check(&command)?;
         if let Some(reason) = self.failures.refusal(&command) {
             return Err(ServeFault::Refused(reason));
@@ -233,7 +242,7 @@ impl Proposer {
         let is_asked_for = orders::kind::is_asked_by_another(command.kind);
         let step = if is_asked_for { Some(self.snapshot_leader.pass()?) } else { None };
         let (answer, receiver) = oneshot::channel();
-        let asker = Asker { answer, _room: Some(room), _step: step };
+        let asker = Asker { answer, _room: Some(room), _step: step, _new_ids: new_ids };
         match self.queue.try_send(WaitingCommand { command, by, asker }) {
             Ok(()) => {
                 let answer = receiver.await;
@@ -265,6 +274,11 @@ impl Proposer {
     /// How far money between shards was added up here.
     pub(crate) fn tally(&self) -> &ClearingTally {
         &self.tally
+    }
+
+    /// The ids that this node is about to take for the shard.
+    pub(crate) fn announced(&self) -> &AnnouncedIds {
+        &self.announced
     }
 
     /// Rung when something was found damaged, for the repair.
@@ -314,88 +328,6 @@ impl Proposer {
 fn no_room(node: NodeId) -> ServeFault {
     let reason = format!("the disk of {node} is full: it takes no writes until there is room; reads go on");
     ServeFault::NoRoom(reason)
-}
-
-/// Nothing enters the log that the machine could not read.
-fn check(command: &PackedCommand) -> Result<(), ServeFault> {
-    if orders::kind::is_a_step(command.kind) {
-        return check_step(command).map_err(ServeFault::Refused);
-    }
-    if split_order::kind::is_a_split_order(command.kind) {
-        let is_whole = command.body.len() == size_of::<SplitOrder>();
-        let garbled = || ServeFault::Refused("a shard split that cannot be read".to_owned());
-        return if is_whole { Ok(()) } else { Err(garbled()) };
-    }
-    let refused = |reason: String| Err(ServeFault::Refused(reason));
-    if command.kind == orders::kind::GRANTS {
-        let is_one =
-            command.body.len() <= BODY_MAX && serde_json::from_slice::<Update>(&command.body).is_ok();
-        return if is_one { Ok(()) } else { refused("grants that cannot be read".to_owned()) };
-    }
-    if command.kind == orders::kind::DAY_SUM {
-        let is_one =
-            command.body.len() <= BODY_MAX && serde_json::from_slice::<SumOrder>(&command.body).is_ok();
-        return if is_one { Ok(()) } else { refused("a sum of a day that cannot be read".to_owned()) };
-    }
-    if command.kind == orders::kind::BEHAVE {
-        return if command.body.len() == 2 { Ok(()) } else { refused("a version has two bytes".to_owned()) };
-    }
-    let Some(record_bytes) = kind::record_bytes(command.kind) else {
-        return refused(format!("command {} is not known to this release", command.kind));
-    };
-    if command.body.len() > BODY_BYTES_MAX {
-        return refused(format!(
-            "{} bytes; the most in one command are {BODY_BYTES_MAX}",
-            command.body.len()
-        ));
-    }
-    match record_bytes {
-        RecordBytes::Any if command.kind == kind::AGREEMENTS => {
-            AgreementCommand::decode(&command.body).map(drop).map_err(ServeFault::Refused)
-        }
-        RecordBytes::Any => LoanCommand::check(&command.body).map_err(ServeFault::Refused),
-        RecordBytes::Each { bytes, most } => {
-            let records = command.body.len() / bytes.max(1);
-            if command.body.len() != records * bytes {
-                return refused(format!("{} bytes are not a whole number of records", command.body.len()));
-            }
-            if records > most {
-                return refused(format!("{records} events; the most in one command are {most}"));
-            }
-            Ok(())
-        }
-    }
-}
-
-/// As [`check`], for what shards ask of each other.
-fn check_step(command: &PackedCommand) -> Result<(), String> {
-    let garbled = || "a step between shards that cannot be read".to_owned();
-    let ((source, target), rest) = (orders::ends(&command.body), command.body.get(orders::HEAD_BYTES..));
-    let (steps, most) = match command.kind {
-        orders::kind::OUT => {
-            let events = orders::each::<Transfer>(&command.body).ok_or_else(garbled)?;
-            (events.len(), EVENTS_MAX)
-        }
-        orders::kind::IN | orders::kind::GIVE_UP => {
-            let mut legs = rest.and_then(orders::each::<Transfer>).ok_or_else(garbled)?;
-            let count = legs.len();
-            if legs.any(|leg| clearing_account(source, target, leg.ledger).is_none()) {
-                return Err(garbled());
-            }
-            (count, STEP_MAX)
-        }
-        orders::kind::DECIDE => {
-            let mut verdicts = orders::each::<Verdict>(&command.body).ok_or_else(garbled)?;
-            let count = verdicts.len();
-            if verdicts.any(|verdict| verdict.status().is_none()) {
-                return Err(garbled());
-            }
-            (count, STEP_MAX)
-        }
-        orders::kind::END => (rest.and_then(orders::each::<LegEnd>).ok_or_else(garbled)?.len(), STEP_MAX),
-        _ended => (orders::each::<TransferId>(&command.body).ok_or_else(garbled)?.len(), STEP_MAX),
-    };
-    if steps > most { Err(format!("{steps} steps; the most in one command are {most}")) } else { Ok(()) }
 }
 
 /// Fills entry batches from the queue and sends them off, a few at a time, until the queue is closed.
@@ -583,7 +515,7 @@ async fn pulse(
                 .try_send(WaitingCommand {
                     command,
                     by: None,
-                    asker: Asker { answer, _room: None, _step: None },
+                    asker: Asker { answer, _room: None, _step: None, _new_ids: None },
                 })
                 .is_ok()
             {

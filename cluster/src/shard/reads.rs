@@ -21,6 +21,7 @@ use crate::fault::ServeFault;
 use crate::shard::books::ShardBooks;
 use crate::shard::crossing::orders::Verdict;
 use crate::shard::crossing::submit;
+use crate::shard::new_ids::{IdKind, IdState};
 use crate::shard::proposer::Proposer;
 use crate::shard::{ShardMachine, membership};
 use bytes::Bytes;
@@ -114,6 +115,9 @@ impl ShardReader<'_> {
             ShardQuestion::Report(line) => self.report(line).boxed(),
             ShardQuestion::ReceivablePayments => self.receivable_payments().boxed(),
             ShardQuestion::LoansHere(ids) => self.loans_here(ids).boxed(),
+            ShardQuestion::LoanIdState(ids) => self.id_state(IdKind::Loan, ids).boxed(),
+            ShardQuestion::ReceivableIdState(ids) => self.id_state(IdKind::Receivable, ids).boxed(),
+            ShardQuestion::DecisionIdState(ids) => self.id_state(IdKind::Decision, ids).boxed(),
             ShardQuestion::LoansOf(ids) => self.loans_of(ids).boxed(),
             ShardQuestion::Verdicts(ids) => self.verdicts(ids).boxed(),
             ShardQuestion::Moved(query) => self.moved(query).boxed(),
@@ -201,7 +205,14 @@ impl ShardReader<'_> {
     async fn backup_piece(&self, asked: wire::BackupPieceRequest) -> Result<Bytes, ServeFault> {
         let read =
             self.proposer.executor().aside(self.proposer.snapshot_leader().reader(asked)?).await.flatten();
-        read.map(|piece| encoded(&piece)).map_err(|error| ServeFault::Unavailable(error.to_string()))
+        read.map(|piece| encoded(&piece)).map_err(|error| {
+            // Asking again brings no disk back.
+            if error.kind() == std::io::ErrorKind::NotFound {
+                ServeFault::Refused(error.to_string())
+            } else {
+                ServeFault::Unavailable(error.to_string())
+            }
+        })
     }
 
     async fn verdicts(&self, ids: wire::Ids) -> Result<Bytes, ServeFault> {
@@ -414,6 +425,20 @@ impl ShardReader<'_> {
         }))
     }
 
+    async fn id_state(&self, id_kind: IdKind, ids: wire::Ids) -> Result<Bytes, ServeFault> {
+        let ids = wide_ids(&ids)?;
+        // First: what is announced no more by now is in the books, or never will be.
+        let is_announced = self.proposer.announced().has_one_of(id_kind, &ids);
+        let is_taken =
+            self.look(move |machine| ids.iter().any(|id| id_kind.is_in(machine.shard().book(), *id)));
+        let state = match (is_taken.await?, is_announced) {
+            (true, _) => IdState::Taken,
+            (false, true) => IdState::Announced,
+            (false, false) => IdState::Free,
+        };
+        Ok(Bytes::copy_from_slice(&[state as u8]))
+    }
+
     async fn loans_here(&self, ids: wire::Ids) -> Result<Bytes, ServeFault> {
         let asked = wide_ids(&ids)?;
         let here = self.look(move |shard| {
@@ -469,7 +494,6 @@ fn totals_message(ledger: u32, totals: &LedgerTotals, own_accounts: u64) -> wire
     wire::LedgerTotals { own_accounts, ..fen_api::proofs::totals_message(ledger, totals) }
 }
 
-/// What this member finds in its books, and its digest of them. Who it is, the asker knows.
 fn wide_ids(ids: &wire::Ids) -> Result<Vec<u128>, ServeFault> {
     if ids.ids.len() > IDS_MAX {
         return Err(ServeFault::Refused(format!(

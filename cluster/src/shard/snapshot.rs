@@ -38,6 +38,7 @@ use fen_raft::{LogPlace, SnapshotPart, StateSnapshotContent};
 use fen_store::checkpoint::{Generation, PAGE_BYTES, PageId};
 use fen_store::disk::Disk;
 use fen_store::journal::Journal;
+use fen_store::segment::{JournalFault, Segment};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::{io, iter};
 use tokio::sync::watch;
@@ -123,7 +124,7 @@ impl Snapshot {
         let mut segments = Vec::new();
         for (number, hash) in self.journal.segment_hashes() {
             if number < self.chunks {
-                let size = self.journal.segment(number).map_err(io::Error::other)?.size();
+                let size = self.segment(number)?.size();
                 segments.push(SegmentPart { number, hash, size });
             }
         }
@@ -140,8 +141,23 @@ impl Snapshot {
 
     /// Reads from a segment where it lies by now: it may have been moved to the archive.
     fn read_segment(&self, number: u32, piece: &mut [u8], offset: u64) -> io::Result<()> {
-        let segment = self.journal.segment(number).map_err(io::Error::other)?;
-        self.disk.open(segment.path())?.read_at(piece, offset)
+        let segment = self.segment(number)?;
+        let named = |error: io::Error| {
+            let path = segment.path().display();
+            io::Error::new(
+                error.kind(),
+                format!("{path}: {error}; if it is on a disk of its own, is that there?"),
+            )
+        };
+        self.disk.open(segment.path()).map_err(named)?.read_at(piece, offset)
+    }
+
+    /// One that is away, with the disk of the archive, is [`io::ErrorKind::NotFound`].
+    fn segment(&self, number: u32) -> io::Result<Arc<Segment>> {
+        self.journal.segment(number).map_err(|fault| {
+            let is_away = matches!(fault, JournalFault::Missing { .. });
+            io::Error::new(if is_away { io::ErrorKind::NotFound } else { io::ErrorKind::Other }, fault)
+        })
     }
 
     fn piece(&self, what: &What) -> io::Result<wire::BackupPiece> {
@@ -171,7 +187,7 @@ impl Snapshot {
                 (pages, size)
             }
             What::Segment(asked) => {
-                let size = self.journal.segment(asked.number).map_err(io::Error::other)?.size();
+                let size = self.segment(asked.number)?.size();
                 let mut piece = vec![0; length(asked.offset, size)?];
                 self.read_segment(asked.number, &mut piece, asked.offset)?;
                 (piece, size)

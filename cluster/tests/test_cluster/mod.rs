@@ -310,6 +310,18 @@ pub fn pay(id: u128, debit: AccountId, credit: AccountId, amount: u128) -> Trans
     }
 }
 
+/// A loan product.
+pub const PRODUCT: &str = r#"{"op":"put_product","id":"7","ledger":156,"daily_rate":"0.05","periods":5,
+    "period":{"unit":"month","every":1},"amortisation":"equal_principal","day_count":"act/365",
+    "rounding":{"mode":"half_even","to":"1"}}"#;
+
+/// The name of what became of a command.
+pub async fn ask(client: &Client, json: &str) -> String {
+    let reply = client.execute(json).await.unwrap();
+    let reply: serde_json::Value = serde_json::from_str(&reply).unwrap();
+    reply["results"][0]["status"].as_str().unwrap_or_else(|| panic!("{json}: {reply}")).to_owned()
+}
+
 pub async fn post(client: &Client, transfer: Transfer) -> CreateTransferStatus {
     client.create_transfers(&[transfer]).await.unwrap()[0].status
 }
