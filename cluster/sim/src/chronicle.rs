@@ -52,4 +52,9 @@ impl Chronicle {
     pub fn new(story: Story) -> Self {
         Self { logs: Mutex::default(), copies: Mutex::default(), story }
     }
+
+    /// Most disks have gone back in time: what they held since is nowhere any more.
+    pub(crate) fn forget(&self) {
+        self.logs.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
 }

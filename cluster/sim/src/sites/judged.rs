@@ -161,6 +161,22 @@ impl Town {
         self.missing().await
     }
 
+    /// Every machine of the first site of which there is an image. Where most are, no living peer may know what their logs held since: the one
+    /// case in which entries can be lost. What members apply from then on is still held against each other.
+    fn restore_first_from_images(&mut self) {
+        let mut restored = 0;
+        for place in &mut self.sites[0].places {
+            if let Some((image, _)) = place.image.take() {
+                self.story.fault("OldDisk", &format!("the first site's node {}", place.id));
+                place.disk = image;
+                restored += 1;
+            }
+        }
+        if restored > NODES / 2 {
+            self.sites[0].chronicle.forget();
+        }
+    }
+
     /// The first site's machines start again, some of them from older images, and find the fence.
     pub(super) async fn first_comes_back(
         &mut self,
@@ -177,11 +193,10 @@ impl Town {
         let fence = found.iter().find(|path| path.ends_with("fence")).ok_or("there is no fence")?;
         copy_file(&self.copy, fence, &self.archive);
         let has_old_disks = self.dice.happens(300_000);
+        if has_old_disks {
+            self.restore_first_from_images();
+        }
         for index in 0..NODES {
-            let place = &mut self.sites[0].places[index];
-            if let Some((image, _)) = place.image.take().filter(|_| has_old_disks) {
-                place.disk = image;
-            }
             self.sites[0].start(index).await;
         }
         let paid = {
