@@ -7,6 +7,7 @@
 //! is reached through a socket of the machine, Fen through a call).
 
 mod day_end;
+mod disk;
 mod fault;
 mod server;
 mod tigerbeetle;

@@ -5,6 +5,7 @@
 //! durable before they answer.
 
 use crate::Spread;
+use crate::disk;
 use crate::fault::{Fault, Run};
 use comfy_table::{CellAlignment, Table, presets};
 use fen_loadgen::Unwatched;
@@ -41,7 +42,7 @@ const WORKS: [Work; 5] = [
     Work { name: "3 replicas, 2 clients", replicas: REPLICAS, clients: 2, aim: 10.0, ..USUAL },
     USUAL,
     Work { name: "1 replica, 1 M accounts", accounts: 1_000_000, ..USUAL },
-    Work { name: "1 replica, random ids", ids: Ids::Random, aim: 20.0, ..USUAL },
+    Work { name: "1 replica, random ids", ids: Ids::Random, ..USUAL },
     Work {
         name: "3 replicas, single transfers of 32 clients",
         replicas: REPLICAS,
@@ -101,7 +102,9 @@ pub(crate) fn compare(asked: &Asked<'_>) -> Run<()> {
         let (mut fen, mut leader) = (Vec::new(), Vec::new());
         for round in 1..=asked.rounds {
             eprintln!("{}: round {round} of {}", work.name, asked.rounds);
+            disk::wait_until_settled();
             fen.push(work.by_fen(asked)?);
+            disk::wait_until_settled();
             leader.push(work.by_tigerbeetle(asked)?);
         }
         let ratios = fen.iter().zip(&leader).map(|(fen, leader)| fen.per_second / leader.per_second);
