@@ -27,7 +27,7 @@ usage: cargo xtask test      all tests, as CI runs them
        cargo xtask mutants [--seed N] [--all] [CRATE]
                              small changes to the code, one at a time, of which some test must take notice: a hundredth of
                              all, by seed, or all of them (cargo install cargo-mutants)
-       cargo xtask planted [--seconds N] [NAME ...]
+       cargo xtask planted [--seconds N] [--first] [NAME ...]
                              ten faults in the money code, one at a time, of which a judge must take notice: the second accountant,
                              the golden scripts, the tables of the tests
        cargo xtask sim SEED  a whole cluster from one seed, with its story

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Plants faults in the money code, one by one, and says which judge notices: planted.py [--seconds N] [NAME ...]
+"""Plants faults in the money code, one by one, and says which judge notices: planted.py [--seconds N] [--first] [NAME ...]
 
 All of `faults.toml` are written into one copy of the tree, `target/planted`, which is built once, with the tests. The
 variable FEN_PLANTED turns one of them on. Each judge then runs: the second accountant, for so many seconds at most; the
 golden scripts; the tables of the book's and the deposits' own tests. Exits 1 where a fault is noticed by nobody, or a judge
-complains of the tree as it is.
+complains of the tree as it is. With `--first` no further judge is asked once one has noticed.
 
 `--plant FOLDER` only writes them into a copy that is there already, and `--built FOLDER` takes one that is built.
 """
@@ -18,6 +18,7 @@ import shutil
 import subprocess
 import sys
 from dataclasses import dataclass
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -113,6 +114,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", metavar="NAME")
     parser.add_argument("--seconds", type=int, default=60)
+    parser.add_argument("--first", action="store_true")
     parser.add_argument("--plant", type=Path, metavar="FOLDER")
     parser.add_argument("--built", type=Path, metavar="FOLDER")
     arguments = parser.parse_args()
@@ -126,7 +128,8 @@ def main() -> int:
         build(folder)
     asked, missed = judges(folder, arguments.seconds), []
     for name in ["", *(arguments.names or [fault["name"] for fault in faults()])]:
-        noticed = [judge.name for judge in asked if judge.notices(name)]
+        noticing = (judge.name for judge in asked if judge.notices(name))
+        noticed = list(islice(noticing, 1 if arguments.first else None))
         print(f"{name or 'nothing planted':<36} {', '.join(noticed) or 'noticed by nobody'}", flush=True)
         if bool(noticed) != bool(name):
             missed.append(name)
