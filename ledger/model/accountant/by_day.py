@@ -91,7 +91,7 @@ class ByDay:
             self.change(books, loan)
 
     def change(self, books: Books, loan: dict[str, Any]) -> None:
-        """Something that was not planned. Where interest is as planned, what is paid in advance changes none of it, and is left out."""
+        """Something that was not planned. Where interest is as planned, nothing is paid in advance: it changes none."""
         dice, follows = self.dice, self.terms["interest_on"] == "balance"
         way = dice.choice(["repay", "prepay", "rate", "draw", "move", "spread"])
         if way == "rate":
