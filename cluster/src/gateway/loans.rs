@@ -190,7 +190,8 @@ impl Gateway {
         Arc::new(Caller::cluster()).does(opening).await.map(|_| ())
     }
 
-    /// Where each order goes: to the loan, if there is one; else to the borrower, or where an earlier order opens the loan; a waiver or a reversal to its event.
+    /// Where each order goes: to the loan, if there is one; else to the borrower, or where an earlier order opens the loan; a waiver or a reversal to
+    /// its event.
     async fn shards_of(
         &self,
         directory: &Directory,

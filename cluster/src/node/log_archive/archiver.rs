@@ -198,6 +198,8 @@ impl Archiver {
         if status.leads && log.last.is_none_or(|(_, since)| since.elapsed() >= self.windows(1)) {
             // Where the group commits nothing, or another node has come to lead it, the archive is none the worse: the next round asks again.
             drop(tokio::time::timeout(PATIENCE, self.let_time_pass(group.id())).await);
+            // At once: a standby follows no further than the quietest log is known.
+            self.write_files(log, group).await?;
         }
         Ok(())
     }
