@@ -246,8 +246,10 @@ class Portfolio:
     def sell(self, loan: Loan, day: date) -> None:
         """The buyer owes what the borrower does, interest of the days before the sale among it."""
         bears, factor, ahead = loan.accrued(day)
+        is_fixed = bears and self.terms["amortisation"] == "bullet"
+        earned = loan.earned(loan.rows[-1], day) if is_fixed else bears * factor
         charged = [sum(row.due[part] for row in loan.rows) for part in ("fees", "penalties")]
-        loan.sold = (loan.recognised(day) + rounded(bears * factor - ahead, "half_even"), charged[0], charged[1])
+        loan.sold = (loan.recognised(day) + rounded(earned - ahead, "half_even"), charged[0], charged[1])
 
     def ends_day(self, day: date) -> None:
         """What a day-end does: it takes what is due where that was agreed on, and ages what is late."""
