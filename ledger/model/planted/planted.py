@@ -6,7 +6,8 @@ variable FEN_PLANTED turns one of them on. Each judge then runs: the second acco
 golden scripts; the tables of the book's and the deposits' own tests. Exits 1 where a fault is noticed by nobody, or a judge
 complains of the tree as it is. With `--first` no further judge is asked once one has noticed.
 
-`--plant FOLDER` only writes them into a copy that is there already, and `--built FOLDER` takes one that is built.
+`--plant FOLDER` only writes them into a copy that is there already, and `--built FOLDER` takes one that is built. `--check` only looks
+whether each fault's place is still in the code.
 """
 
 from __future__ import annotations
@@ -51,17 +52,22 @@ def copy_tree() -> None:
             shutil.copy2(ROOT / name, COPY / name)
 
 
+def place_of(fault: dict[str, Any], text: str) -> str:
+    """The code that a fault stands for; it must be in its file once."""
+    place: str = fault.get("before", "") + fault["right"] + fault.get("after", "")
+    if text.count(place) != 1:
+        sys.exit(f"{fault['name']}: {fault['file']} has `{place}` {text.count(place)} times, and should once")
+    return place
+
+
 def plant(folder: Path) -> None:
     """Writes every fault beside what is right."""
     switched = set()
     for fault in faults():
         path = folder / fault["file"]
         text, before, after = path.read_text(), fault.get("before", ""), fault.get("after", "")
-        place = before + fault["right"] + after
-        if text.count(place) != 1:
-            sys.exit(f"{fault['name']}: {fault['file']} has `{place}` {text.count(place)} times, and should once")
         call = f'crate::planted_fault("{fault["name"]}", {fault["wrong"]}, {fault["right"]})'
-        path.write_text(text.replace(place, before + call + after))
+        path.write_text(text.replace(place_of(fault, text), before + call + after))
         switched.add(folder / Path(*Path(fault["file"]).parts[:2]) / "src/lib.rs")
     for path in switched:
         path.write_text(path.read_text() + SWITCH)
@@ -115,9 +121,14 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="NAME")
     parser.add_argument("--seconds", type=int, default=60)
     parser.add_argument("--first", action="store_true")
+    parser.add_argument("--check", action="store_true")
     parser.add_argument("--plant", type=Path, metavar="FOLDER")
     parser.add_argument("--built", type=Path, metavar="FOLDER")
     arguments = parser.parse_args()
+    if arguments.check:
+        for fault in faults():
+            place_of(fault, (ROOT / fault["file"]).read_text())
+        return 0
     if arguments.plant:
         plant(arguments.plant)
         return 0
