@@ -6,8 +6,8 @@ variable FEN_PLANTED turns one of them on. Each judge then runs: the second acco
 golden scripts; the tables of the book's and the deposits' own tests. Exits 1 where a fault is noticed by nobody, or a judge
 complains of the tree as it is. With `--first` no further judge is asked once one has noticed.
 
-`--plant FOLDER` only writes them into a copy that is there already, and `--built FOLDER` takes one that is built. `--check` only looks
-whether each fault's place is still in the code.
+`--plant FOLDER` only writes them into a copy that is there already, and `--built FOLDER` takes one that is built.
+`--check` only looks whether each fault's place is still in the code.
 """
 
 from __future__ import annotations
