@@ -40,12 +40,14 @@ struct ClaimBooks {
 
 impl ClaimBooks {
     /// What an account of the bank can have earned by the claims that went through it, at least and at most. On several shards a
-    /// part earns nothing where its debtor is elsewhere.
-    fn gain_of(&self, account: AccountId, has_one_shard: bool) -> (i128, i128) {
+    /// part earns nothing where its debtor is elsewhere, and a shard's split can bring that about between any two of its handovers.
+    fn gain_of(&self, account: AccountId, sim_cluster: &SimCluster) -> (i128, i128) {
         if !self.banks.contains(&account) {
             return (0, 0);
         }
-        let gains = self.claims.values().map(|claim| gain_of(claim, account));
+        let has_one_shard = sim_cluster.shards == 1;
+        let of_claim = if sim_cluster.has_grown { losses_and_gains_of } else { gain_of };
+        let gains = self.claims.values().map(|claim| of_claim(claim, account));
         gains.fold((0, 0), |(least, most), (low, high)| {
             if has_one_shard { (least + low, most + high) } else { (least + low.min(0), most + high.max(0)) }
         })
@@ -70,6 +72,18 @@ fn gain_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128) {
         }
     }
     (if held > 0 { gain - discounts } else { gain }, gain)
+}
+
+/// All that single handovers of a claim can have lost, and all that they can have gained.
+fn losses_and_gains_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128) {
+    let signed = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
+    let for_money =
+        claim.handovers.iter().filter(|one| matches!(one.how, How::Sold | How::Paid | How::Returned));
+    for_money.filter(|one| !one.has_failed).fold((0, 0), |(losses, gains), one| {
+        let more = signed(one.price) - signed(one.amount);
+        let gain = more * (i128::from(one.from == holder) - i128::from(one.to == holder));
+        (losses + gain.min(0), gains + gain.max(0))
+    })
 }
 
 /// Holds what was traded against the books, as one member of each shard has them.
@@ -98,9 +112,14 @@ pub async fn judge_claims(sim_cluster: &SimCluster, history: &History) {
         let (sum, stands) = (paid.copied().unwrap_or_default(), has.copied().unwrap_or_default());
         let beyond = |stands: u128, sum: u128| i128::try_from(stands.checked_sub(sum)?).ok();
         // Income goes from the account that bought, and a loss to it.
-        let (least, most) = found.gain_of(*account, sim_cluster.shards == 1);
+        let (least, most) = found.gain_of(*account, sim_cluster);
         let earned = beyond(stands.0, sum.0).zip(beyond(stands.1, sum.1)).map(|(gain, loss)| gain - loss);
         if earned.is_none_or(|earned| earned < least || earned > most) {
+            let handovers =
+                found.claims.values().flat_map(|claim| claim.handovers.iter().map(|one| (claim.id, one)));
+            for (claim, handover) in handovers.filter(|(_, one)| [one.from, one.to].contains(account)) {
+                story.line(&format!("receivable {claim}: {handover:?}"));
+            }
             story.fail(&format!("money and claims part: {account} should have {paid:?} and have earned {least} to {most}, and has {has:?}"));
         }
     }
