@@ -340,8 +340,9 @@ impl SimRun {
             self.round().await;
         }
         self.count_shards();
-        while !self.nothing_is_on_its_way().await {
+        while let Some(waiting) = self.on_its_way().await {
             if Instant::now() > end {
+                self.story.line(&waiting);
                 return self.story.fail("transfers between shards do not come to their end");
             }
             self.round().await;
@@ -372,19 +373,20 @@ impl SimRun {
         plan.is_ok_and(|plan| plan.steps.is_empty())
     }
 
-    /// Whether no shard has a transfer that another one has to hear of.
-    async fn nothing_is_on_its_way(&self) -> bool {
+    /// In words, a transfer that another shard has to hear of, or an entry that a replica has to.
+    async fn on_its_way(&self) -> Option<String> {
         for place in &self.sim_cluster.places {
             let Some((node, _)) = &place.running else { continue };
             for shard in 1..=self.sim_cluster.shards {
                 let Some(proposer) = node.office().router.proposer(GroupId(shard)) else { continue };
-                let open = proposer.group().peek(|machine| machine.books().crossings().len()).await;
-                if open.is_ok_and(|open| open > 0) {
-                    return false;
+                let group = proposer.group();
+                let open = group.peek(|machine| machine.books().crossings().iter().next().copied()).await;
+                if let Ok(Some(open)) = open {
+                    return Some(format!("node {}, shard {shard}: {:?}, {open:?}", place.id, open.stage()));
                 }
             }
         }
-        self.replicas_agree()
+        (!self.replicas_agree()).then(|| "the replicas differ".to_owned())
     }
 
     /// Shards that do not run where they should. Where the disk lied, refusing to go on is right.

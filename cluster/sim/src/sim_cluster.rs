@@ -320,6 +320,8 @@ impl SimCluster {
             Ok(node) => {
                 story.line(&format!("node {id} runs"));
                 place.running = Some((node, life));
+                // Hearing its peers may have taken seconds, in vain.
+                self.last_start = Instant::now();
             }
             Err(fault) => {
                 life.end();

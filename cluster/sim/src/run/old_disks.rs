@@ -41,7 +41,8 @@ impl SimRun {
         let is_member =
             |id: u64| directory.as_ref().is_some_and(|directory| directory.nodes.contains_key(&id));
         place.image.is_some()
-            && !place.disk_lied
+            // With one that has lied, most of a shard's disks would be gone.
+            && self.sim_cluster.places.iter().all(|place| !place.disk_lied || !is_member(place.id))
             && directory.as_ref().is_some_and(|directory| directory.is_identified(NodeId(place.id)))
             && self.sim_cluster.places.iter().all(|place| place.running.is_some() || !is_member(place.id))
             && self.sim_cluster.last_start.elapsed() > HEARD_WITHIN
