@@ -278,15 +278,15 @@ def the_archive_was_away_for_long(bank: Bank, page: Page) -> Iterator[None]:
 
 @trial("FenBusy")
 def a_customer_sends_too_much(bank: Bank, page: Page) -> Iterator[None]:
-    """A program sends so many large batches at a time; then one after the other."""
-    is_mended, address = threading.Event(), f"{bank.leader().host}:7001"
-    senders = [threading.Thread(target=bank.customer.pay_at_once, args=(address, BATCH, is_mended)) for _ in range(67)]
-    for sender in senders:
-        sender.start()
+    """A program sends more large batches at a time than one address may; then one."""
+    is_mended = threading.Event()
+    sender = threading.Thread(target=bank.customer.pay_over_a_slow_line, args=(bank.leader().host, 70, BATCH, is_mended))
+    sender.start()
     yield
-    page.do("fen audit", says="busy")
-    is_mended.set()
-    for sender in senders:
+    try:
+        page.do("fen audit", says="busy")
+    finally:
+        is_mended.set()
         sender.join()
 
 

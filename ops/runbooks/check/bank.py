@@ -6,30 +6,34 @@ however it ends.
 
 from __future__ import annotations
 
+import http.client
 import os
 import re
 import signal
+import ssl
 import subprocess
 import sys
 import tempfile
 import threading
 import time
 import urllib.request
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from watching import Prometheus
 
 if TYPE_CHECKING:
-    from fen_client import Client
+    from fen_client import Client, Transfer
 
 CLIENT = Path(__file__).resolve().parents[3] / "cluster/clients/python/src"
 INSIDE = "FEN_ALERTS_FOLDER"
 UNSHARE = ["unshare", "--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 DISK = "size=4g"
 OURS, ANNA = 1, 1001
+SLOW_LINE_SECONDS = 8
 
 
 class Astray(Exception):
@@ -162,13 +166,20 @@ class Machine:
             self.process = None
 
 
+def cents_for_anna(ids: list[int]) -> list[Transfer]:
+    """A payment of a cent for each id."""
+    from fen_client import Transfer
+
+    return [Transfer(id=id_, debit_account_id=OURS, credit_account_id=ANNA, amount=1, ledger=156, code=1) for id_ in ids]
+
+
 class Customer(threading.Thread):
     """Is paid a cent at a time, each until it is answered. What was answered has to be there in the end."""
 
     def __init__(self, addresses: str, certificates: Path) -> None:
         super().__init__(daemon=True)
         self.addresses, self.certificates = addresses, certificates
-        self.paid, self.counting, self.alone = 0, threading.Lock(), threading.Lock()
+        self.paid, self.counting = 0, threading.Lock()
         # It has paid enough; its bank is gone.
         self.is_done, self.is_over = threading.Event(), threading.Event()
 
@@ -187,23 +198,45 @@ class Customer(threading.Thread):
                 if self.is_over.is_set() or (is_enough and is_enough.is_set()):
                     return
 
-    def pay_at_once(self, address: str, cents: int, is_enough: threading.Event) -> None:
-        """Batch after batch, whatever others do meanwhile; what is open when it is enough goes by itself."""
+    def pay_over_a_slow_line(self, host: str, lines: int, cents: int, is_enough: threading.Event) -> None:
+        """Sends one batch over so many connections at once, again and again; when it is enough, once as programs should.
+
+        Its last payment comes seconds after the rest, so that a node holds more than it may, however fast it is.
+        """
         from fen_client import Client, new_id
+        from fen_client.records import pack_all
 
-        with Client(address, certificates=self.certificates, timeout=10) as fen:
-            ids = [new_id() for _ in range(cents)]
-            while self.send(fen, ids, is_enough):
-                ids = [new_id() for _ in range(cents)]
-            with self.alone:
-                self.send(fen, ids)
+        ids = [new_id() for _ in range(cents)]
+        batch = pack_all(cents_for_anna(ids))
+        headers = {"Content-Type": "application/octet-stream", "Content-Length": str(len(batch))}
+        security = ssl.create_default_context(cafile=self.certificates / "authority.pem")
+        security.load_cert_chain(self.certificates / "client.pem", self.certificates / "client.key")
 
-    def send(self, fen: Client, ids: list[int], is_enough: threading.Event | None = None) -> bool:
-        """Payments of a cent each, until they are answered, or it is enough."""
-        from fen_client import RequestError, Transfer, Unreachable
+        def slowly() -> Iterator[bytes]:
+            yield batch[: -len(batch) // cents]
+            time.sleep(SLOW_LINE_SECONDS)
+            yield batch[-len(batch) // cents :]
 
-        cents = [Transfer(id=id_, debit_account_id=OURS, credit_account_id=ANNA, amount=1, ledger=156, code=1) for id_ in ids]
-        while not self.is_over.is_set() and not (is_enough and is_enough.is_set()):
+        def keep_sending() -> None:
+            while not is_enough.wait(0.2):
+                line = http.client.HTTPSConnection(host, 7001, context=security, timeout=30)
+                # A node that turns a call away may hang up before all of it has come.
+                with closing(line), suppress(OSError, http.client.HTTPException):
+                    line.request("POST", "/v1/records/transfers", slowly(), headers)
+                    line.getresponse().read()
+
+        with ThreadPoolExecutor(lines) as threads:
+            for sender in [threads.submit(keep_sending) for _ in range(lines)]:
+                sender.result()
+        with Client(self.addresses, certificates=self.certificates, timeout=10) as fen:
+            self.send(fen, ids)
+
+    def send(self, fen: Client, ids: list[int]) -> None:
+        """Payments of a cent each, until they are answered."""
+        from fen_client import RequestError, Unreachable
+
+        cents = cents_for_anna(ids)
+        while not self.is_over.is_set():
             try:
                 fen.create_transfers(cents).check()
             except RequestError as error:
@@ -214,9 +247,8 @@ class Customer(threading.Thread):
             else:
                 with self.counting:
                     self.paid += len(ids)
-                return True
+                return
             time.sleep(0.1)
-        return False
 
     def pay_as(self, id_: int) -> str:
         """One payment with this id; why it was refused, if it was."""
