@@ -5,8 +5,11 @@ processor time.
 """
 
 import asyncio
+import http.client
+import ssl
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import patch
 
 from fen_client import Account, AsyncClient, Client, Refused, RequestError, Transfer, Unreachable, from_minor, to_minor
 
@@ -58,11 +61,24 @@ def main(addresses, first):
         fen.create_transfers([large]).check()
         (found,) = fen.lookup_transfers([large.id])
         assert (found.amount, found.user_data_64) == (2**100, 2**64 - 1), found
+    with Client(addresses) as fen, first_handshake_cut():
+        assert len(fen.lookup_accounts([payee])) == 1, "a node with too much to do has refused no certificate"
     try:
         Client("127.0.0.1:1").lookup_accounts([1])
         raise AssertionError("nobody is there")
     except Unreachable:
         print("right", flush=True)
+
+
+def first_handshake_cut():
+    connect, faults = http.client.HTTPConnection.connect, [ssl.SSLEOFError()]
+
+    def cut_once(connection):
+        if faults:
+            raise faults.pop()
+        connect(connection)
+
+    return patch.object(http.client.HTTPConnection, "connect", cut_once)
 
 
 async def pay_awaited(addresses, pay, numbers):

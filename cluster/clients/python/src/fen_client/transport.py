@@ -29,6 +29,8 @@ FIRST_CONTACT_SECONDS = 5.0
 """Where no node has ever answered, a wrong address or certificate is likelier than a cluster without a leader."""
 PAUSE_FIRST = 0.005
 PAUSE_LONGEST = 0.2
+BROKEN_OFF = (ssl.SSLEOFError, ssl.SSLZeroReturnError)
+"""How a refused certificate may look, but also a node that ends or has too much to do."""
 
 Token = str | Callable[[], str]
 
@@ -78,6 +80,8 @@ class Transport:
                 if reason := self._refusal(error):
                     raise FenError(f"{address}: {reason}") from error
                 last = f"{address}: {error or type(error).__name__}"
+                if isinstance(error, BROKEN_OFF) and not self._has_answered:
+                    last = f"{address}: it ended the connection: does it take the certificate in client.pem?"
                 address = self._next(address)
             else:
                 self._has_answered = True
@@ -114,9 +118,8 @@ class Transport:
 
     def _refusal(self, error: Exception) -> str | None:
         """Why asking again would not help, where that is so."""
-        if isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError):
-            # A node that ends breaks off as well.
-            return None if self._has_answered else "it ended the connection: does it take the certificate in client.pem?"
+        if isinstance(error, BROKEN_OFF):
+            return None
         if isinstance(error, ssl.SSLError):
             return f"the certificates do not fit: {error}"
         if isinstance(error, http.client.BadStatusLine) and str(error).startswith("\x15"):
