@@ -156,6 +156,10 @@ impl ShardBooks {
     /// What a leader's clock shows when the next reservation lapses.
     pub(crate) fn next_expiry(&self) -> Option<u64> {
         let book = self.shard.book();
+        // Time passes with the orders of a split, too, and only the next command tells the payee's side of what lapsed then.
+        if self.crossings.lapsed(book).next().is_some() {
+            return Some(0);
+        }
         let (clock, next) = (book.clock().get(), book.next_expiry()?.get());
         Some(if self.behaviour() >= time::SINCE { self.pace.shown_at(clock, next) } else { next })
     }

@@ -447,6 +447,29 @@ fn a_shard_that_is_given_up_leaves_its_customers_where_they_were() {
 }
 
 #[test]
+fn a_reservation_between_shards_that_lapses_with_a_split_ends_on_both_sides_though_nobody_pays() {
+    let (moves, stays): (Vec<u128>, Vec<u128>) =
+        (0..CUSTOMERS).partition(|number| moving().holds(customer(*number)));
+    let (f, s) = (customer(moves[0]), customer(stays[0]));
+    for (payer, payee) in [(f, s), (s, f)] {
+        let mut bank = Bank::new();
+        assert_eq!(bank.pay(reserve(3, pay(1, payer, payee, 10))), Status::Created);
+        bank.part(|bank| bank.now += 5 * SECOND);
+        // As leaders do: time is made to pass only where the books ask for it.
+        for shard in 0..bank.shards.len() {
+            if bank.shards[shard].next_expiry().is_some_and(|at| at <= bank.now) {
+                bank.apply(shard, book_kind::PULSE, &[]);
+            }
+        }
+        bank.settle();
+        assert!(
+            bank.shards.iter().all(|shard| shard.crossings().is_empty() && shard.next_expiry().is_none())
+        );
+        assert_eq!([bank.sum(payer), bank.sum(payee)], [[0, 0, 0, 100_000]; 2]);
+    }
+}
+
+#[test]
 fn stamps_that_ran_ahead_find_back_to_real_time_and_never_go_back() {
     let mut bank = Bank::new();
     bank.apply(0, kind::BEHAVE, &time::SINCE.to_le_bytes());

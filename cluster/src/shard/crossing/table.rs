@@ -319,15 +319,19 @@ impl Crossings {
         }
     }
 
-    /// Finds the reservations that the book has let lapse: their legs have to be voided. One whose payer is about to be
-    /// another shard's stays open past its time.
+    /// The reservations that the book has let lapse, and that are still open here. One whose payer is about to be another
+    /// shard's stays open past its time.
+    pub fn lapsed(&self, book: &Book) -> impl Iterator<Item = TransferId> {
+        let due = self.lapsing.range(..=(book.clock().get(), TransferId::MAX));
+        due.map(|(_, id)| *id).filter(|id| book.pendings().get(*id).is_none())
+    }
+
+    /// From now on the legs of those have to be voided.
     pub fn note_lapses(&mut self, book: &Book) {
         if self.lapsing.is_empty() {
             return;
         }
-        let due = self.lapsing.range(..=(book.clock().get(), TransferId::MAX));
-        let lapsed = due.map(|(_, id)| *id).filter(|id| book.pendings().get(*id).is_none());
-        for id in lapsed.collect::<Vec<_>>() {
+        for id in self.lapsed(book).collect::<Vec<_>>() {
             self.advance(id, Stage::Voiding, Amount::ZERO);
         }
     }
