@@ -114,7 +114,7 @@ pub use loan_postings::{bank_account, control_role, loan_posting};
 pub use outcomes::{AllCreated, Refused};
 pub use passed_over::PassedOver;
 pub use questions::AsyncLedger;
-pub use recovery::{Recovery, UnreadableEntry};
+pub use recovery::{CHECKPOINT as CHECKPOINT_FOLDER, Recovery, UnreadableEntry};
 pub use search::{AccountSearch, FoundTransfers, TransferSearch};
 pub use statement::{Period, Statement, StatementAsked, StatementLine};
 pub use ticket::{Coming, Ticket};

@@ -23,8 +23,8 @@ use std::path::Path;
 use std::sync::Arc;
 use zerocopy::FromBytes;
 
-/// Where the checkpoints are.
-const CHECKPOINT: &str = "checkpoint";
+/// The folder of a data directory where the checkpoints are.
+pub const CHECKPOINT: &str = "checkpoint";
 /// Where the log is.
 const LOG: &str = "log";
 

@@ -11,7 +11,7 @@ const LARGE_BYTES: u64 = 64 << 20;
 
 /// Whether the books in a directory take much memory.
 pub(crate) fn are_large(directory: &Path) -> bool {
-    let Ok(files) = std::fs::read_dir(directory.join("checkpoint")) else { return false };
+    let Ok(files) = std::fs::read_dir(directory.join(fen_ledger::CHECKPOINT_FOLDER)) else { return false };
     files.flatten().filter_map(|file| file.metadata().ok()).any(|file| file.len() >= LARGE_BYTES)
 }
 

@@ -86,8 +86,7 @@ mod words;
 
 use clap::{Parser, Subcommand};
 use exit::{Exit, Failure};
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::LazyLock;
 
