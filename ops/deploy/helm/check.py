@@ -3,7 +3,8 @@
 
 Renders it with several values, holds what comes out against the schemas that Kubernetes publishes, and has `fen` read each node's
 configuration. With --pods the rendered pods run, in network namespaces: founded by the chart's own job, restarted one after the
-other under new addresses while a client pays, and one of them replaced after its volume was lost. That takes root.
+other under new addresses while a client pays, and one of them replaced after its volume was lost; then, with grants in
+force, another one replaced, a backup taken and restored for a test. That takes root.
 
 Needs `helm` on PATH, and the Python package kubernetes-validate.
 """
@@ -11,6 +12,8 @@ Needs `helm` on PATH, and the Python package kubernetes-validate.
 from __future__ import annotations
 
 import argparse
+import json
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -28,12 +31,26 @@ FOREIGN = {"PodMonitor", "PrometheusRule"}
 HOSTS = "*.fen-nodes.bank.svc,fen.bank.svc"
 GAP_SECONDS_MAX = 1.0
 REPLACED = ["--is-upgrade", "--set", "nodes={1,4,3},change.add=4,change.lost=2"]
+ADDED = ["--is-upgrade", "--set", "nodes={1,2,3,4},change.add=4"]
+STORED = [
+    *("--set", "backup.enabled=true,backup.claim=backups,backup.secret=key,certificates.backup=fen-backup"),
+    *("--set", "backup.test.schedule=@weekly,archive.claim=archive,archive.everySeconds=1"),
+]
+# Sections that the chart writes too, and one that it does not.
+CONFIG = """[limits]
+cache_mb = 32
+[ clients ] # of a branch
+connections_max = 4096
+console_address = "127.0.0.1:7301"
+[archive]
+log_mb_max = 4096
+"""
 VALUES = [
     [],
     REPLACED,
-    ["--is-upgrade", "--set", "nodes={1,2,3,4},change.add=4"],
+    ADDED,
     ["--is-upgrade", "--set", "change.remove=4,topologyKey="],
-    ["--set", "backup.enabled=true,backup.claim=backups,backup.secret=key,archive.claim=archive,monitoring.enabled=true"],
+    [*STORED, "--set", "monitoring.enabled=true,nodes={1,2,3,4,5},replicas=5", "--set-string", f"config={CONFIG}"],
     ["--set", "storage.class=local,hosts={fen.example},image.pullSecrets={registry},monitoring.labels.release=prometheus"],
 ]
 
@@ -58,13 +75,49 @@ def hold_against_schemas(text: str) -> int:
     return len(resources)
 
 
+def pod_template(text: str) -> RENDERED:
+    """That of the nodes."""
+    template: RENDERED = documents(text, "StatefulSet")[0]["spec"]["template"]
+    return template
+
+
+def expect(holds: bool, rule: str) -> None:
+    """Ends the check where a rule is broken."""
+    if not holds:
+        raise SystemExit(f"the chart breaks a rule: {rule}")
+
+
+def hold_against_rules(texts: list[str]) -> None:
+    """What no schema knows; `texts` are rendered from VALUES."""
+    plain, replaced, added, _, full, _ = texts
+    expect(pod_template(plain) == pod_template(replaced) == pod_template(added), "a change of nodes restarts no pod")
+    mounts = pod_template(full)["spec"]["containers"][0]["volumeMounts"]
+    seen = {(one["name"], one.get("subPath") or one.get("subPathExpr")) for one in mounts}
+    keys = {below for volume, below in seen if volume == "certificates"}
+    expect(keys == {"authority.pem", "$(POD).pem", "$(POD).key"}, "a pod sees no key but its own")
+    expect(("archive", "fen") in seen, "the kubelet creates the archive's folder")
+    expect(ends_job(documents(replaced, "Job")[0]["spec"], 1), "a change that waits for its approval is not asked for again")
+    found = documents(full, "Job")[0]["spec"]["template"]["spec"]["containers"][0]["args"]
+    expect("--replicas 5" in " ".join(found), "the cluster is founded with `replicas`")
+    expect('"secretName": "fen-backup"' in json.dumps(documents(full, "CronJob")), "backups use `certificates.backup`")
+    expect(full.count("connections_max = 4096") == 5, "every node has the lines of `config`")
+
+
+def ends_job(job: RENDERED, code: int) -> bool:
+    """Whether Kubernetes starts no further pod after this exit code."""
+    rules = job.get("podFailurePolicy", {}).get("rules", [])
+    return code == 0 or any(rule["action"] == "FailJob" and code in rule["onExitCodes"]["values"] for rule in rules)
+
+
 def check(fen: Path) -> None:
     """All values, and each node's configuration."""
-    count = sum(hold_against_schemas(rendered(values)) for values in VALUES)
+    texts = [rendered(values) for values in VALUES]
+    count = sum(hold_against_schemas(text) for text in texts)
+    hold_against_rules(texts)
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / "node.toml"
-        for values in VALUES:
-            for data in (one["data"] for one in documents(rendered(values), "ConfigMap")):
+        for resources in texts:
+            for data in (one["data"] for one in documents(resources, "ConfigMap")):
                 for name, text in data.items():
                     file.write_text(text)
                     command = [str(fen), "cluster", "ready", "--config", str(file)]
@@ -114,7 +167,14 @@ class Release:
         self.fen, self.folder, self.net = fen, folder, Net(folder)
         (folder / "resolv.conf").write_text("nameserver 10.88.0.1\n")
         self.issue("--nodes", "1,2,3", "--host", HOSTS, "--client", "operator")
-        self.text = rendered([])
+        (folder / "key").mkdir()
+        (folder / "key/backup.key").write_text("5a" * 32)
+        self.secrets = {"fen-nodes": folder / "pods", "fen-operator": folder / "operator", "key": folder / "key"}
+        (folder / "pods").mkdir()
+        shutil.copy(folder / "nodes/authority.pem", folder / "pods")
+        for place in range(3):
+            self.give_certificate(place, place + 1)
+        self.text = rendered(STORED)
         self.pods: dict[int, Pod] = {}
 
     def issue(self, *words: str) -> None:
@@ -122,14 +182,19 @@ class Release:
         command = [str(self.fen), "cluster", "issue", "--authority", "authority", *words]
         subprocess.run(command, cwd=self.folder, check=True, capture_output=True)
 
+    def give_certificate(self, place: int, node: int) -> None:
+        """Puts a node's certificate into the secret, under its pod's name."""
+        for kind in ("pem", "key"):
+            shutil.copy(self.folder / f"nodes/node-{node}.{kind}", self.folder / f"pods/fen-{place}.{kind}")
+
     def files(self) -> Files:
         """The secrets that the README has one make."""
-        return Files(self.text, {"fen-nodes": self.folder / "nodes", "fen-operator": self.folder / "operator"})
+        return Files(self.text, self.secrets, self.folder / "claims")
 
     @property
     def template(self) -> RENDERED:
         """The pods' template."""
-        template: RENDERED = documents(self.text, "StatefulSet")[0]["spec"]["template"]["spec"]
+        template: RENDERED = pod_template(self.text)["spec"]
         return template
 
     def start(self, place: int) -> Pod:
@@ -142,18 +207,60 @@ class Release:
         self.pods[place] = pod
         return pod
 
-    def order(self, name: str) -> None:
-        """A job of the chart, until it succeeds."""
-        found = next(one for one in documents(self.text, "Job") if one["metadata"]["name"].startswith(name))
-        job = found["spec"]["template"]["spec"]
-        mounts = self.files().mounts(job, name, self.folder / f"order-{self.net.count}", self.folder)
-        pod = Pod(self.net, self.fen, name, [name], mounts)
-        for _ in range(20):
-            told = pod.run(job["containers"][0]["args"])
-            if told.returncode == 0:
-                return
+    def job(self, name: str) -> tuple[RENDERED, Pod]:
+        """A job or cron job of the chart, and a pod for it."""
+        jobs = documents(self.text, "Job") + documents(self.text, "CronJob")
+        spec = next(one for one in jobs if one["metadata"]["name"].rstrip("-0123456789") == name)["spec"]
+        job = spec.get("jobTemplate", {"spec": spec})["spec"]
+        mounts = self.files().mounts(job["template"]["spec"], name, self.folder / f"order-{self.net.count}", self.folder)
+        return job, Pod(self.net, self.fen, name, [name], mounts)
+
+    def order(self, name: str, code: int = 0) -> None:
+        """A job, until Kubernetes would end it; that has to be with this exit code."""
+        job, pod = self.job(name)
+        for _ in range(min(job["backoffLimit"] + 1, 20)):
+            told = pod.run(job["template"]["spec"]["containers"][0]["args"])
+            if ends_job(job, told.returncode):
+                break
             time.sleep(0.5)
-        raise SystemExit(f"{name}: {told.stdout}{told.stderr}")
+        if told.returncode != code:
+            raise SystemExit(f"{name}: {told.stdout}{told.stderr}")
+
+    def test_restore(self) -> None:
+        """The containers of that job one after the other; its sidecar goes on."""
+        job, pod = self.job("fen-backup-test")
+        self.pods[-1] = pod
+        for container in job["template"]["spec"]["initContainers"] + job["template"]["spec"]["containers"]:
+            if container.get("restartPolicy") == "Always":
+                pod.start(container["args"])
+                pod.wait_for(container["startupProbe"])
+            elif (told := pod.run(container["args"])).returncode != 0:
+                raise SystemExit(f"fen-backup-test, {container['name']}: {told.stdout}{told.stderr}")
+
+    def ask(self, person: str, words: str) -> str:
+        """A person's command, by a port forwarded to the first pod."""
+        reach = ["--endpoint", "127.0.0.1:7001", "--certificates", str(self.folder / person)]
+        command = [*self.net.inside(self.pods[0].host), str(self.fen), *words.split(), *reach]
+        return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, timeout=60).stdout
+
+    def close_access(self) -> None:
+        """Puts grants in force, and gives the jobs certificates with names."""
+        roles = {"sun": "security-officer", "wu": "security-officer", "he": "operator"}
+        for name, role in {**roles, "service/operator": "operator", "service/backup": "auditor"}.items():
+            command = [str(self.fen), "access", "issue", name, "--authority", "authority", "--out", name]
+            subprocess.run(command, cwd=self.folder, check=True, capture_output=True)
+            self.ask("operator", f"access grant {name} {role}")
+        self.ask("sun", "access close")
+        self.secrets |= {"fen-operator": self.folder / "service/operator", "fen-backup": self.folder / "service/backup"}
+
+    def lose(self, place: int, node: int, values: list[str]) -> None:
+        """A pod loses its volume, and starts as a new node."""
+        self.pods[place].stop(60)
+        shutil.rmtree(self.folder / f"data-{place}")
+        self.issue("--nodes", str(node), "--host", HOSTS)
+        self.give_certificate(place, node)
+        self.text = rendered([*STORED, *values])
+        self.start(place).wait_for(self.template["containers"][0]["startupProbe"])
 
     def restart(self, place: int) -> None:
         """As a rolling update does it."""
@@ -167,6 +274,19 @@ class Release:
                 pod.process.kill()
                 pod.process.wait()
         self.net.close()
+
+
+def with_grants(release: Release) -> None:
+    """The chart's jobs, where grants are in force."""
+    release.close_access()
+    release.lose(2, 5, ["--is-upgrade", "--set", "nodes={1,4,5},change.add=5,change.lost=3"])
+    release.order("fen-replace-node", code=1)
+    release.ask("he", "approve 1")
+    release.pods[2].wait_for(release.template["containers"][0]["readinessProbe"])
+    expect(release.ask("he", "proposals --all").count("change_members") == 1, "a change is proposed once")
+    release.order("fen-backup")
+    release.test_restore()
+    print("with grants in force: a node was replaced after its approval, a backup taken and restored for a test")
 
 
 def live(fen: Path) -> None:
@@ -190,15 +310,13 @@ def live(fen: Path) -> None:
             print(f"restarted under new addresses: {count} payments, the slowest took {longest * 1000:.0f} ms")
             if longest > GAP_SECONDS_MAX:
                 raise SystemExit(f"a payment waited {longest:.1f} s")
-            release.pods[1].stop(60)
-            subprocess.run(["rm", "-r", Path(folder) / "data-1"], check=True)
-            release.issue("--nodes", "4")
-            release.text = rendered(REPLACED)
-            release.start(1)
+            release.lose(1, 4, REPLACED)
             release.order("fen-replace-node")
             release.order("fen-replace-node")
             release.pods[1].wait_for(release.template["containers"][0]["readinessProbe"])
             print("a node whose volume was lost was replaced; the order may be given again")
+            expect(any((Path(folder) / "claims/archive/fen").rglob("*.*")), "logs are archived on a fresh volume")
+            with_grants(release)
         finally:
             watchdog.cancel()
             release.close()

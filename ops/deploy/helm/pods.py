@@ -20,6 +20,8 @@ from typing import Any
 
 NAMESERVER = "10.88.0.1"
 RENDERED = dict[str, Any]
+# What is seen, where, and whether it is read-only.
+Mount = tuple[Path, str, bool]
 
 
 def answer(query: bytes, names: dict[str, str]) -> bytes:
@@ -114,12 +116,14 @@ def documents(text: str, kind: str) -> list[RENDERED]:
 class Files:
     """The folders that a pod's containers see, as the volumes and mounts of its template say."""
 
-    def __init__(self, rendered: str, secrets: dict[str, Path]) -> None:
+    def __init__(self, rendered: str, secrets: dict[str, Path], claims: Path) -> None:
         self.maps = {one["metadata"]["name"]: one["data"] for one in documents(rendered, "ConfigMap")}
-        self.secrets = secrets
+        self.secrets, self.claims = secrets, claims
 
     def volume(self, volume: RENDERED, into: Path) -> Path:
         """The files of a volume."""
+        if "persistentVolumeClaim" in volume:
+            into = self.claims / volume["persistentVolumeClaim"]["claimName"]
         if "configMap" in volume:
             into.mkdir(parents=True)
             for name, text in self.maps[volume["configMap"]["name"]].items():
@@ -134,22 +138,25 @@ class Files:
             into.mkdir(parents=True, exist_ok=True)
         return into
 
-    def mounts(self, pod: RENDERED, name: str, scratch: Path, data: Path) -> list[tuple[Path, str]]:
+    def mounts(self, pod: RENDERED, name: str, scratch: Path, data: Path) -> list[Mount]:
         """What is to be seen where."""
         shutil.rmtree(scratch, ignore_errors=True)
         volumes = {one["name"]: self.volume(one, scratch / one["name"]) for one in pod.get("volumes", [])}
         found = []
         for mount in pod["containers"][0]["volumeMounts"]:
             source = volumes.get(mount["name"], data)
-            below = mount.get("subPathExpr", "").replace("$(POD)", name)
-            found.append((source / below if below else source, mount["mountPath"]))
+            source /= mount.get("subPath") or mount.get("subPathExpr", "").replace("$(POD)", name)
+            # As the kubelet does.
+            if not source.exists():
+                source.mkdir()
+            found.append((source, mount["mountPath"], mount.get("readOnly", False)))
         return found
 
 
 class Pod:
-    """One container of the chart: its arguments, on a host of its own, with its own view of /etc/fen and /var/lib/fen."""
+    """One container of the chart: its arguments, on a host of its own, with its own view of the files."""
 
-    def __init__(self, net: Net, fen: Path, name: str, names: list[str], mounts: list[tuple[Path, str]]) -> None:
+    def __init__(self, net: Net, fen: Path, name: str, names: list[str], mounts: list[Mount]) -> None:
         self.net, self.fen, self.name, self.mounts = net, fen, name, mounts
         self.host = net.host(names)
         self.process: subprocess.Popen[bytes] | None = None
@@ -158,24 +165,23 @@ class Pod:
         """A container's command, with `fen` for the image's program."""
         scratch = self.net.folder / "view" / self.host
         lines = ["set -e"]
-        # Folders of the machine stay as they are: what is missing for a mount is made in a layer above them.
-        for folder in ("/etc", "/var/lib"):
-            upper, work = scratch / folder[1:], scratch / "work" / folder[1:]
-            upper.mkdir(parents=True, exist_ok=True)
-            work.mkdir(parents=True, exist_ok=True)
-            lines.append(f"mount -t overlay overlay -o lowerdir={folder},upperdir={upper},workdir={work} {folder}")
-        lines.append(f"rm -f /etc/resolv.conf; echo 'nameserver {NAMESERVER}' > /etc/resolv.conf")
-        lines.append("echo 'hosts: files dns' > /etc/nsswitch.conf")
-        for source, target in self.mounts:
-            if target == "/tmp":
-                continue
+        # A root of its own, so that the machine's stays as it is: what is missing for a mount is made in a layer above it.
+        root, layer = scratch / "root", scratch / "layer"
+        for folder in (root, layer):
+            folder.mkdir(parents=True, exist_ok=True)
+        lines.append(f"mount -t tmpfs tmpfs {layer}; mkdir {layer}/upper {layer}/work")
+        lines.append(f"mount -t overlay overlay -o lowerdir=/,upperdir={layer}/upper,workdir={layer}/work {root}")
+        lines.append(f"mount --rbind /dev {root}/dev; mount --rbind /proc {root}/proc")
+        lines.append(f"rm -f {root}/etc/resolv.conf; echo 'nameserver {NAMESERVER}' > {root}/etc/resolv.conf")
+        lines.append(f"echo 'hosts: files dns' > {root}/etc/nsswitch.conf")
+        for source, target, is_read_only in [*self.mounts, (self.fen, "/usr/bin/fen", True)]:
             if source.is_dir():
-                lines.append(f"mkdir -p {target}")
+                lines.append(f"mkdir -p {root}{target}")
             else:
-                lines.append(f"mkdir -p {Path(target).parent}; touch {target}")
-            lines.append(f"mount --bind {source} {target}")
-        lines.append('exec "$0" "$@"')
-        return [*self.net.inside(self.host), "unshare", "-m", "sh", "-c", "\n".join(lines), str(self.fen), *words[1:]]
+                lines.append(f"mkdir -p {root}{Path(target).parent}; touch {root}{target}")
+            lines.append(f"mount --bind {'-o ro' if is_read_only else ''} {source} {root}{target}")
+        lines.append(f'exec chroot {root} /usr/bin/fen "$@"')
+        return [*self.net.inside(self.host), "unshare", "-m", "sh", "-c", "\n".join(lines), *words]
 
     def start(self, arguments: list[str]) -> None:
         """The container's own process, which goes on."""

@@ -9,16 +9,20 @@ nodes: [1, 2, 3]
 # How many shards the cluster is founded with. More can be added later.
 shards: 1
 
+# How many nodes hold each shard, where there are so many: 3 or 5. It counts when the cluster is founded.
+replicas: 3
+
 image:
   repository: fen
   tag: ""                     # the chart's release where it is empty
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Secrets that `fen cluster issue` has made the files of.
+# Secrets with certificates; README.md shows how they are made.
 certificates:
-  nodes: fen-nodes            # authority.pem, and node-ID.pem and node-ID.key of each node
-  operator: fen-operator      # authority.pem, client.pem and client.key of somebody who may operate the cluster
+  nodes: fen-nodes            # authority.pem, and each node's certificate under its pod's name: fen-0.pem, fen-0.key, ...
+  operator: fen-operator      # authority.pem, client.pem and client.key of somebody with the role operator
+  backup: ""                  # the same of somebody with the role auditor; the operator's where it is empty, until grants are in force
 
 # Each pod's own disk. Local disks are fastest: three copies are kept anyway.
 storage:
@@ -37,7 +41,8 @@ topologyKey: kubernetes.io/hostname
 # Further host names by which browsers and clients reach the cluster.
 hosts: []
 
-# Further lines for every node's configuration, such as [limits] or [security.tokens]: `fen start --help` shows all keys.
+# Further lines for every node's configuration, such as [limits], [clients] or [security.tokens]: `fen start --help` shows all keys.
+# Keys that the chart sets itself are refused: use the values `hosts` and `archive`.
 config: ""
 
 # A volume that all nodes share (ReadWriteMany): any moment can be restored from it and a backup.
@@ -50,13 +55,18 @@ backup:
   schedule: "30 1 * * *"
   claim: ""                   # a volume for the backups, on another site if you can
   secret: ""                  # encrypts them: a secret with the key `backup.key`
+  # Restores the newest backup into a pod of its own, and verifies its books. Needs Kubernetes 1.29.
+  test:
+    schedule: ""              # such as "30 4 * * 0"; never where it is empty
+    auditor: service/backup   # a name with the role auditor, where grants are in force
+    size: ""                  # room for the books of all shards; storage.size where it is empty
 
 # With the Prometheus operator: scrape the nodes and take over the alerts.
 monitoring:
   enabled: false
   labels: {}                  # as your Prometheus selects monitors and rules by
 
-# A change of the cluster's nodes, carried out once; README.md, "Replace a node".
+# A change of the cluster's nodes, asked for by each `helm upgrade` while it is set; README.md, "Replace a node".
 change:
   add: 0                      # this node joins
   lost: 0                     # and takes the place of this one

@@ -57,21 +57,37 @@ imagePullSecrets:
 {{- end }}
 {{- end }}
 
-{{/* The nodes' certificates, each in a folder of its pod's name. */}}
-{{- define "fen.certificates" -}}
-{{- $name := include "fen.name" . -}}
-{{- range $place, $node := .Values.nodes }}
-- { key: authority.pem, path: {{ $name }}-{{ $place }}/authority.pem }
-- { key: node-{{ $node }}.pem, path: {{ $name }}-{{ $place }}/node.pem }
-- { key: node-{{ $node }}.key, path: {{ $name }}-{{ $place }}/node.key }
+{{/* A node's configuration: the chart's `sections`, each a list of lines, with those of the value `config` added to them.
+TOML allows a section only once. The lines before the first section have the name "". */}}
+{{- define "fen.toml" -}}
+{{- $sections := deepCopy .sections }}
+{{- $section := "" }}
+{{- range $line := splitList "\n" .config }}
+  {{- if regexMatch `^\s*\[[\w.\s]+\]\s*(#.*)?$` $line }}
+    {{- $section = regexFind `[\w.\s]+\]` $line | trimSuffix "]" | nospace }}
+  {{- else if trim $line }}
+    {{- $key := regexFind `^\s*\w+\s*=` $line | trimSuffix "=" | trim }}
+    {{- range get $.sections $section | default list }}
+      {{- if hasPrefix (printf "%s =" $key) . }}
+        {{- fail (printf "config: the chart sets %s itself; values.yaml has the values for it" (printf "%s.%s" $section $key | trimPrefix ".")) }}
+      {{- end }}
+    {{- end }}
+    {{- $_ := set $sections $section (append (get $sections $section | default list) $line) }}
+  {{- end }}
+{{- end }}
+{{- range $name, $lines := $sections }}
+{{- if $name }}
+[{{ $name }}]
+{{- end }}
+{{ join "\n" $lines }}
 {{- end }}
 {{- end }}
 
-{{/* A pod that gives the cluster one order. Takes a dictionary: `context`, the chart's; `arguments`; `name` of the secret with who orders it,
-and its `items`, if not all. */}}
+{{/* A pod that gives the cluster one order. Takes a dictionary: `context`, the chart's; `arguments`; the `secret` with who orders it,
+and its `items`, if not all; further `mounts`; a `restartPolicy`, if not OnFailure. */}}
 {{- define "fen.order" -}}
 {{- include "fen.pod" .context }}
-restartPolicy: OnFailure
+restartPolicy: {{ .restartPolicy | default "OnFailure" }}
 containers:
   - name: fen
     {{- include "fen.container" .context | nindent 4 }}

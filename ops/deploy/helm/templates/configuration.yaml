@@ -8,28 +8,26 @@ metadata:
 data:
   {{- range $place, $node := .Values.nodes }}
   {{- $host := printf "%s-%d.%s-nodes.%s.svc" $name $place $name $.Release.Namespace }}
+  {{- $hosts := prepend $.Values.hosts (printf "%s.%s.svc" $name $.Release.Namespace) }}
+  {{- $sections := dict
+    "" (list
+      (printf `cluster = "%s"` $.Values.cluster)
+      (printf `node = %d` (int64 $node))
+      `data = "/var/lib/fen"`
+      `peer_address = "0.0.0.0:7101"`
+      `client_address = "0.0.0.0:7001"`
+      `watch_address = "127.0.0.1:7201"`)
+    "advertise" (list
+      (printf `peer = "%s:7101"` $host)
+      (printf `client = "%s:7001"` $host))
+    "security" (list
+      `authority = "/etc/fen/certificates/authority.pem"`
+      `certificate = "/etc/fen/certificates/node.pem"`
+      `key = "/etc/fen/certificates/node.key"`)
+    "clients" (list (printf `hosts = %s` (toJson $hosts))) }}
+  {{- if $.Values.archive.claim }}
+  {{- $_ := set $sections "archive" (list `directory = "/mnt/archive/fen"` (printf `every_seconds = %d` (int64 $.Values.archive.everySeconds))) }}
+  {{- end }}
   {{ $name }}-{{ $place }}.toml: |
-    cluster = "{{ $.Values.cluster }}"
-    node = {{ $node }}
-    data = "/var/lib/fen"
-    peer_address = "0.0.0.0:7101"
-    client_address = "0.0.0.0:7001"
-    watch_address = "127.0.0.1:7201"
-    [advertise]
-    peer = "{{ $host }}:7101"
-    client = "{{ $host }}:7001"
-    [security]
-    authority = "/etc/fen/certificates/authority.pem"
-    certificate = "/etc/fen/certificates/node.pem"
-    key = "/etc/fen/certificates/node.key"
-    [clients]
-    hosts = {{ concat (list (printf "%s.%s.svc" $name $.Release.Namespace)) $.Values.hosts | toJson }}
-    {{- if $.Values.archive.claim }}
-    [archive]
-    directory = "/mnt/archive/fen"
-    every_seconds = {{ $.Values.archive.everySeconds }}
-    {{- end }}
-    {{- with $.Values.config }}
-    {{- . | nindent 4 }}
-    {{- end }}
+    {{- include "fen.toml" (dict "sections" $sections "config" $.Values.config) | trim | nindent 4 }}
   {{- end }}

@@ -15,6 +15,8 @@ spec:
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
   selector:
     matchLabels: {{- include "fen.selector" . | nindent 6 }}
+  # Nothing in here may depend on `nodes`: a changed template starts a rolling update, which would stop a healthy pod while
+  # the one to be replaced is down.
   template:
     metadata:
       labels: {{- include "fen.labels" . | nindent 8 }}
@@ -66,19 +68,18 @@ spec:
             - { name: data, mountPath: /var/lib/fen }
             - { name: temporary, mountPath: /tmp }
             - { name: configuration, mountPath: /etc/fen/node.toml, subPathExpr: $(POD).toml }
-            # Each pod sees the key of its own node alone.
-            - { name: certificates, mountPath: /etc/fen/certificates, subPathExpr: $(POD), readOnly: true }
+            # Each pod sees the key of its own node alone, whatever else the secret holds.
+            - { name: certificates, mountPath: /etc/fen/certificates/authority.pem, subPath: authority.pem, readOnly: true }
+            - { name: certificates, mountPath: /etc/fen/certificates/node.pem, subPathExpr: $(POD).pem, readOnly: true }
+            - { name: certificates, mountPath: /etc/fen/certificates/node.key, subPathExpr: $(POD).key, readOnly: true }
             {{- if .Values.archive.claim }}
-            - { name: archive, mountPath: /mnt/archive }
+            # A node never creates this folder; the kubelet creates a subPath that is missing.
+            - { name: archive, mountPath: /mnt/archive/fen, subPath: fen }
             {{- end }}
       volumes:
         - { name: temporary, emptyDir: {} }
         - { name: configuration, configMap: { name: {{ $name }} } }
-        - name: certificates
-          secret:
-            secretName: {{ .Values.certificates.nodes }}
-            defaultMode: 0440
-            items: {{- include "fen.certificates" . | trim | nindent 14 }}
+        - { name: certificates, secret: { secretName: {{ .Values.certificates.nodes }}, defaultMode: 0440 } }
         {{- if .Values.archive.claim }}
         - { name: archive, persistentVolumeClaim: { claimName: {{ .Values.archive.claim }} } }
         {{- end }}

@@ -15,11 +15,10 @@ spec:
   backoffLimit: 100
   template:
     spec:
-      {{- $arguments := concat (list "fen" "cluster" "init" "--shards" (toString .Values.shards)) $files }}
-      {{- $first := first .Values.nodes }}
+      {{- $arguments := concat (list "fen" "cluster" "init" "--shards" (toString .Values.shards) "--replicas" (toString .Values.replicas)) $files }}
       {{- $items := list (dict "key" "authority.pem" "path" "authority.pem") }}
-      {{- $items = append $items (dict "key" (printf "node-%v.pem" $first) "path" "node.pem") }}
-      {{- $items = append $items (dict "key" (printf "node-%v.key" $first) "path" "node.key") }}
+      {{- $items = append $items (dict "key" (printf "%s-0.pem" $name) "path" "node.pem") }}
+      {{- $items = append $items (dict "key" (printf "%s-0.key" $name) "path" "node.key") }}
       {{- $who := dict "secret" .Values.certificates.nodes "items" $items }}
       {{- include "fen.order" (merge (dict "context" . "arguments" $arguments) $who) | nindent 6 }}
 {{- end }}
@@ -36,7 +35,7 @@ spec:
 {{- $arguments = list "remove-node" "--node" (toString .remove) }}
 {{- end }}
 ---
-# The cluster keeps the order and carries it out by itself; this watches. It may be given again.
+# The cluster keeps the order and carries it out by itself; this watches.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -44,11 +43,16 @@ metadata:
   name: {{ $name }}-{{ first $arguments }}-{{ $.Release.Revision }}
   labels: {{- include "fen.labels" $ | nindent 4 }}
 spec:
-  backoffLimit: 100
+  backoffLimit: 10
+  # Only a cluster that cannot be reached is asked again. 1 is a refusal, or a proposal that waits for a second operator: asked
+  # again after its approval, the cluster would make another one.
+  podFailurePolicy:
+    rules:
+      - { action: FailJob, onExitCodes: { operator: In, values: [1, 2] } }
   template:
     spec:
       {{- $arguments = concat (list "fen" "cluster") $arguments $reach }}
-      {{- $order := dict "context" $ "arguments" $arguments "secret" $.Values.certificates.operator }}
+      {{- $order := dict "context" $ "arguments" $arguments "secret" $.Values.certificates.operator "restartPolicy" "Never" }}
       {{- include "fen.order" $order | nindent 6 }}
 {{- end }}
 {{- end }}
@@ -73,7 +77,8 @@ spec:
           {{- $arguments = concat $arguments (list "--key" "/etc/fen/backup/backup.key") }}
           {{- $_ := set $mounts "key" "/etc/fen/backup" }}
           {{- end }}
-          {{- $order := dict "context" . "arguments" $arguments "secret" .Values.certificates.operator "mounts" $mounts }}
+          {{- $secret := .Values.certificates.backup | default .Values.certificates.operator }}
+          {{- $order := dict "context" . "arguments" $arguments "secret" $secret "mounts" $mounts }}
           {{- include "fen.order" $order | nindent 10 }}
             - { name: backups, persistentVolumeClaim: { claimName: {{ .Values.backup.claim }} } }
             {{- with .Values.backup.secret }}
