@@ -49,6 +49,7 @@ mod replay;
 mod site;
 mod status;
 mod tail;
+mod term_starts;
 mod witness;
 mod words;
 

@@ -209,7 +209,8 @@ impl RaftLogStorage<Types> for GroupLog {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         self.tail.state().set_vote(*vote);
-        self.durable(|done| LogOrder::Vote { group: self.group, vote: *vote, done }).await
+        let freed = self.tail.state().freed.clone();
+        self.durable(|done| LogOrder::Vote { group: self.group, vote: *vote, freed, done }).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
@@ -244,12 +245,16 @@ impl RaftLogStorage<Types> for GroupLog {
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
-        let up_to = {
+        let (up_to, has_new_terms) = {
             let mut state = self.tail.state();
             let Some(up_to) = state.purgeable(LogPlace::of(log_id)) else { return Ok(()) };
+            let term_before = state.purged_term();
             state.purge(up_to);
-            up_to
+            (up_to, term_before < Some(up_to.term))
         };
+        if let Some(vote) = self.tail.vote().filter(|_| has_new_terms) {
+            self.save_vote(&vote).await?;
+        }
         self.durable(|done| LogOrder::Purge { group: self.group, up_to, done }).await
     }
 }

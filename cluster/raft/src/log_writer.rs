@@ -15,6 +15,7 @@ use crate::peer_logs::PeerLogs;
 #[cfg(feature = "planted")]
 use crate::planted::{self, Bug};
 use crate::tail::{Tail, TailState};
+use crate::term_starts::TermStarts;
 use crate::witness::LogWitness;
 use crate::words::{GroupId, LogPlace, RaftEntry};
 use fen_book::Stamp;
@@ -187,7 +188,10 @@ fn recover(
             let state = states.entry(GroupId(group.get())).or_default();
             let mut reader = BytesReader(bytes::Bytes::copy_from_slice(body));
             match *name {
-                VOTE => state.set_vote(reader.vote()?),
+                VOTE => {
+                    state.set_vote(reader.vote()?);
+                    state.freed.extend(TermStarts::read(&mut reader)?.places());
+                }
                 COMMITTED => {
                     state.set_committed(reader.maybe()?.map(LogPlace::of));
                     state.peers = PeerLogs::read(&mut reader)?;
@@ -347,8 +351,10 @@ impl LogWorker {
             LogOrder::Vote { done, .. } if planted::is_here(Bug::LostVote) => done.tell(Ok(())),
             #[cfg(feature = "planted")]
             LogOrder::Truncate { .. } if planted::is_here(Bug::ForgottenTruncation) => {}
-            LogOrder::Vote { group, vote, done } => {
-                let body = Ink::default().vote(&vote).done();
+            LogOrder::Vote { group, vote, freed, done } => {
+                let mut ink = Ink::default();
+                freed.write(ink.vote(&vote));
+                let body = ink.done();
                 let keep = Control::Keep { group: wal::GroupId::new(group.0), name: VOTE, body: &body };
                 self.control(&keep).await?;
                 self.waiting.push(Staged { done, durable: None });

@@ -238,11 +238,13 @@ impl Member {
         &self,
         vote: &Vote,
         commits: Option<LogId>,
-        log: [Option<LogId>; 2],
+        log: impl IntoIterator<Item = LogPlace>,
     ) -> io::Result<()> {
+        if let Some(reason) = self.halted.get() {
+            return Err(io::Error::other(reason.clone()));
+        }
         let tail = self.log.tail();
-        let log = log.map(|id| id.map(LogPlace::of));
-        let lacked = tail.state().lacked_by(vote.leader_id.term, commits.map(LogPlace::of), log);
+        let lacked = tail.state().lacked_by(vote.leader_id, commits.map(LogPlace::of), log);
         let Some(lacked) = lacked else { return Ok(()) };
         let committed = tail.committed().map_or(0, |place| place.index);
         let reason = lacking_leader(committed, lacked.index);

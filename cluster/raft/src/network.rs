@@ -46,6 +46,8 @@ pub(crate) mod kind {
     pub(crate) const HEARTBEAT: Kind = Kind(27);
     /// Number 28, of protocol [`SINCE`](crate::idle::SINCE).
     pub(crate) const IDLE_GROUPS: Kind = crate::idle::KIND;
+    /// Goes before a snapshot. An earlier release refuses it as unknown.
+    pub(crate) const TERM_STARTS: Kind = Kind(29);
 }
 
 /// Since this protocol a heartbeat is one question with one answer. Before, it was a stream of entries without any, which costs both
@@ -334,12 +336,26 @@ impl NetSnapshot<Types> for Remote {
 }
 
 impl Remote {
+    /// Says where the terms of a snapshot began. A follower that stops at this refuses the snapshot, too.
+    async fn tell_term_starts(&self, vote: &Vote, last: LogPlace) -> Result<(), RemoteFault> {
+        let mut ink = Ink::default();
+        self.follower.tail.state().term_starts(last).write(ink.vote(vote));
+        match self.control.call(kind::TERM_STARTS, self.group.0, FrameBody::from(ink.done()), PATIENCE).await
+        {
+            Ok(_) | Err(NetFault::Refused(_)) => Ok(()),
+            Err(reason) => Err(fault(&reason)),
+        }
+    }
+
     /// Names the snapshot's parts, hears which of them the follower lacks, and sends those.
     async fn send_state_snapshot(
         &self,
         vote: Vote,
         snapshot: Snapshot,
     ) -> Result<SnapshotResponse<Types>, RemoteFault> {
+        if let Some(last) = snapshot.meta.last_log_id {
+            self.tell_term_starts(&vote, LogPlace::of(last)).await?;
+        }
         let content = snapshot.snapshot;
         let listed = content.clone();
         let parts = self.executor.aside(move || listed.parts()).await.flatten();

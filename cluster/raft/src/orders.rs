@@ -1,6 +1,7 @@
 //! What a group's log asks the log writer to do, and who is told once it is done.
 
 use crate::tail::Tail;
+use crate::term_starts::TermStarts;
 use crate::words::{GroupId, LogPlace, RaftEntry, Types, Vote};
 use openraft::storage::IOFlushed;
 use std::io;
@@ -29,8 +30,8 @@ impl Done {
 pub(crate) enum LogOrder {
     /// Append to a group's log.
     Entries { group: GroupId, entries: Vec<RaftEntry>, tail: Arc<Tail>, done: Done },
-    /// Remember a vote.
-    Vote { group: GroupId, vote: Vote, done: Done },
+    /// Remember a vote, and where the terms of freed entries began.
+    Vote { group: GroupId, vote: Vote, freed: TermStarts, done: Done },
     /// Remember how far a group is committed, and what is known of its other members' logs; not urgent.
     Committed { group: GroupId, at: LogPlace, tail: Arc<Tail> },
     /// Entries from here on are void.

@@ -7,6 +7,7 @@ use crate::inbox::Inbox;
 use crate::machine::{Job, StateMachine, StateSnapshotContent};
 use crate::member::Member;
 use crate::network::{self, kind};
+use crate::term_starts::TermStarts;
 use crate::words::{GroupId, IdleGroup, LogPlace, Types, Vote};
 use bytes::Bytes;
 use fen_net::{Frame, FrameBody, Hello, Kind, NodeId, Outbox, Receive, Session};
@@ -394,18 +395,26 @@ impl Member {
                 let response = self.raft.handle_transfer_leader(request).await;
                 Ok(network::transfer_response(&response.map_err(io::Error::other)?))
             }
+            kind::TERM_STARTS => {
+                let mut reader = BytesReader(message);
+                let (vote, starts) = (reader.vote()?, TermStarts::read(&mut reader)?);
+                reader.end()?;
+                self.follows(&vote, None, starts.places())?;
+                self.log.tail().state().freed.extend(starts.places());
+                Ok(FrameBody::EMPTY)
+            }
             _unknown => Err(codec::garbled("a request of unknown kind")),
         }
     }
 
-    /// What differs further on, the log itself finds.
+    /// The library takes what is committed here for the same as its leader's, and compares none of it.
     fn follows_log(
         &self,
         request: &AppendEntriesRequest<Types>,
         commits_are_durable: bool,
     ) -> io::Result<()> {
-        let first = request.entries.first().map(|entry| entry.log_id);
-        self.follows(&request.vote, request.leader_commit, [request.prev_log_id, first])?;
+        let log = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
+        self.follows(&request.vote, request.leader_commit, log.map(LogPlace::of))?;
         if let Some(committed) = request.leader_commit.filter(|_| commits_are_durable) {
             self.log.tail().state().peers.led(request.vote.leader_id.voted_for, LogPlace::of(committed));
         }
@@ -414,7 +423,7 @@ impl Member {
 
     async fn install(&self, vote: Vote, snapshot: Snapshot) -> io::Result<Vote> {
         let last = snapshot.meta.last_log_id;
-        self.follows(&vote, last, [last, None])?;
+        self.follows(&vote, last, last.map(LogPlace::of))?;
         let response = self.raft.install_full_snapshot(vote, snapshot).await;
         Ok(response.map_err(io::Error::other)?.vote)
     }

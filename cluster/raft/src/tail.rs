@@ -10,6 +10,7 @@
 
 use crate::codec;
 use crate::peer_logs::PeerLogs;
+use crate::term_starts::TermStarts;
 use crate::words::{IdleGroup, LeaderId, LogPlace, RaftEntry, Vote};
 use bytes::Bytes;
 use fen_store::wal::{Position, SegmentNumber};
@@ -51,6 +52,8 @@ pub(crate) struct TailState {
     held: Option<HeldEntries>,
     /// What is known of the other members' logs.
     pub(crate) peers: PeerLogs,
+    /// Of what was purged, here or by a leader whose snapshot was taken in.
+    pub(crate) freed: TermStarts,
 }
 
 /// Entries that somebody else still needs when the group does not any more.
@@ -114,6 +117,7 @@ impl TailState {
 
     /// Entries up to and with `up_to` are no longer needed.
     pub(crate) fn purge(&mut self, up_to: LogPlace) {
+        self.freed = self.term_starts(up_to);
         while self.first <= up_to.index {
             let Some(record) = self.records.pop_front() else { break };
             if record.cached.is_some() {
@@ -124,6 +128,21 @@ impl TailState {
         }
         self.first = self.first.max(up_to.index + 1);
         self.purged = self.purged.max(Some(up_to));
+    }
+
+    /// Where terms began up to a committed entry.
+    pub(crate) fn term_starts(&self, committed: LogPlace) -> TermStarts {
+        let mut starts = self.freed.clone();
+        starts.note(committed);
+        // Where a snapshot has taken the log's place, what is here may never have been committed.
+        let mut last = self.slot(committed.index).filter(|_| self.has(committed));
+        while let Some(slot) = last {
+            let term = self.records[slot].term;
+            let first = self.records.partition_point(|record| record.term < term);
+            starts.note(LogPlace { term, index: self.first + first as u64 });
+            last = first.min(slot).checked_sub(1);
+        }
+        starts
     }
 
     /// From now on entries are kept for somebody else, up to so many bytes; none is known to be needed no more.
@@ -163,6 +182,10 @@ impl TailState {
         fits.max(needed).checked_sub(1).map(place)
     }
 
+    /// The term of what was purged last.
+    pub(crate) fn purged_term(&self) -> Option<u64> {
+        self.purged.map(|purged| purged.term)
+    }
     pub(crate) fn set_vote(&mut self, vote: Vote) {
         self.vote = Some(vote);
     }
@@ -174,17 +197,21 @@ impl TailState {
     /// not runs on an older copy of its disk, or was elected by one that did.
     pub(crate) fn lacked_by(
         &self,
-        term: u64,
+        leader: LeaderId,
         commits: Option<LogPlace>,
-        log: [Option<LogPlace>; 2],
+        log: impl IntoIterator<Item = LogPlace>,
     ) -> Option<LogPlace> {
         // A leader of before has been left behind, and says nothing about the present one.
-        let committed = self.committed.filter(|_| term >= self.vote_term())?;
-        let is_short = commits.is_some_and(|at| at.term > committed.term && at.index <= committed.index);
-        let other = |place: &LogPlace| {
+        let committed = self.committed.filter(|_| leader.term >= self.vote_term())?;
+        let is_later = |place: &LogPlace| place.term > committed.term && place.index <= committed.index;
+        let is_other = |place: &LogPlace| {
             place.index <= committed.index && self.slot(place.index).is_some() && !self.has(*place)
         };
-        log.into_iter().flatten().find(other).or(is_short.then_some(committed))
+        // Elected by those who had forgotten that term: its entries are others under the same numbers.
+        let is_second = committed.term == leader.term
+            && self.vote.is_some_and(|vote| vote.leader_id.term == leader.term && vote.leader_id != leader);
+        let other = log.into_iter().find(|place| is_later(place) || is_other(place));
+        other.or((is_second || commits.as_ref().is_some_and(is_later)).then_some(committed))
     }
     /// Whether there is nothing to hear from this leader of an idle group but that it lives.
     pub(crate) fn agrees(&self, leader: u64, idle: &IdleGroup) -> bool {
@@ -341,12 +368,48 @@ mod tests {
     }
 
     #[test]
+    fn a_leader_that_lacks_what_is_committed_is_known_when_both_have_freed_it() {
+        let at = |term, index| LogPlace { term, index };
+        let mut member = state();
+        member.set_vote(Vote::new(1, 1));
+        member.set_committed(Some(at(1, 19)));
+        member.purge(at(1, 19));
+        for (elected_at, lacked) in [(15, Some(at(2, 15))), (20, None)] {
+            let mut leader = state();
+            leader.truncate(elected_at);
+            let position = Position { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
+            for index in elected_at..60 {
+                leader.found(at(if index < 50 { 2 } else { 4 }, index), position).unwrap();
+            }
+            leader.purge(at(2, 40));
+            let starts: Vec<LogPlace> = leader.term_starts(at(4, 55)).places().collect();
+            assert_eq!(starts, [at(1, 10), at(2, elected_at), at(4, 50)]);
+            assert_eq!(member.lacked_by(LeaderId { term: 4, voted_for: 3 }, Some(at(4, 55)), starts), lacked);
+        }
+    }
+
+    #[test]
+    fn a_second_leader_of_a_term_lacks_what_the_first_has_committed() {
+        let at = |term, index| LogPlace { term, index };
+        let mut state = state();
+        state.set_vote(Vote::new(1, 1));
+        state.set_committed(Some(at(1, 15)));
+        let lacked =
+            |state: &TailState, term, voted_for| state.lacked_by(LeaderId { term, voted_for }, None, []);
+        assert_eq!((lacked(&state, 1, 1), lacked(&state, 1, 2)), (None, Some(at(1, 15))));
+        state.set_vote(Vote::new(2, 1));
+        assert_eq!(lacked(&state, 2, 2), None, "who was voted for has lost the election");
+    }
+
+    #[test]
     fn a_leader_that_lacks_what_is_committed_is_known_by_its_log() {
         let at = |term, index| LogPlace { term, index };
         let mut state = state();
         state.set_vote(Vote::new(1, 1));
         state.set_committed(Some(at(1, 15)));
-        let lacked = |state: &TailState, commits, log| state.lacked_by(2, commits, log);
+        let lacked = |state: &TailState, commits, log: [Option<LogPlace>; 2]| {
+            state.lacked_by(LeaderId { term: 2, voted_for: 3 }, commits, log.into_iter().flatten())
+        };
         let log = |one, other| [Some(one), Some(other)];
         assert_eq!(lacked(&state, Some(at(1, 12)), log(at(1, 15), at(2, 16))), None, "the rest may differ");
         assert_eq!(lacked(&state, None, log(at(1, 11), at(2, 12))), Some(at(2, 12)));

@@ -319,6 +319,63 @@ async fn an_idle_group_takes_writes_at_once_and_replaces_its_leader_in_time() {
     agree(&nodes, 5).await;
 }
 
+/// One member is away and one comes back on an older image: they go on without what the third has answered, and by then may have freed
+/// their logs.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_keeps_what_its_leader_lacks_and_stops() {
+    for is_freed in [false, true] {
+        let mut nodes = found(3).await;
+        propose(&nodes, b"on all").await;
+        agree(&nodes, 1).await;
+        let first = leader(&nodes).await;
+        nodes.swap(0, first);
+        nodes[2].stop().await;
+        let image = nodes[1].disk.image();
+        for _entry_batch in 0..20 {
+            propose(&nodes, b"answered").await;
+        }
+        agree(&nodes, 21).await;
+        let (term, answered) = (nodes[0].group().status().term, nodes[0].state().await);
+        nodes[0].stop().await;
+        nodes[1].stop().await;
+        nodes[1].disk = image;
+        // Until they have a term that the third has never seen.
+        loop {
+            for node in &mut nodes[1..] {
+                node.start().await;
+            }
+            propose(&nodes, b"instead").await;
+            if nodes[1].group().status().term > term {
+                break;
+            }
+            for node in &mut nodes[1..] {
+                node.stop().await;
+            }
+        }
+        for _entry_batch in 0..200 {
+            propose(&nodes, b"instead").await;
+        }
+        if is_freed {
+            agree(&nodes, propose(&nodes, b"the last").await).await;
+            for node in &mut nodes[1..] {
+                node.group().make_state_snapshot().await.unwrap();
+                node.group().wait_for(PATIENCE, |status| status.purged.is_some()).await.unwrap();
+                node.stop().await;
+                node.start().await;
+            }
+        }
+        nodes[0].start().await;
+        let stopping = async {
+            while nodes[0].group().status().stopped.is_none() {
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::time::timeout(PATIENCE, stopping).await.unwrap();
+        assert!(nodes[0].group().status().stopped.unwrap().contains("its leader lacks them"));
+        assert_eq!(nodes[0].state().await, answered);
+    }
+}
+
 /// Waits until a node's log begins at this entry.
 async fn begins(node: &Node, first: u64) {
     let beginning = async {

@@ -17,8 +17,9 @@ const PATIENCE: Duration = Duration::from_mins(2);
 
 /// What to do where something was found.
 const ADVICE: &str = "NOT ALL OF IT WAS FOUND RIGHT. Where a member did not answer or payments kept coming in, verify again. \
-                      Where one member differs from the others, put another node in its place and keep its disk: \
-                      fen cluster replace-node.";
+                      Where a member has stopped, fen cluster status says why: it may alone have payments that were \
+                      answered, so follow the runbook FenMemberStopped. Where one that runs differs from the others, \
+                      keep its disk and put another node in its place: fen cluster replace-node.";
 
 /// The same where money between shards is only on one side.
 const ONE_SIDED: &str = "MONEY BETWEEN SHARDS IS ONLY ON ONE SIDE. If this cluster was restored from a backup, the backup was not of one \
