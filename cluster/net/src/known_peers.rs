@@ -46,7 +46,7 @@ impl Who {
 }
 
 /// What a node is told that has lost its disk.
-pub(crate) fn another_folder(node: NodeId) -> String {
+pub fn another_folder(node: NodeId) -> String {
     format!(
         "{node} comes with another data folder than it had: with that it lost the votes that it gave. Start it on its own folder, or put \
          a new node in its place: fen cluster replace-node --lost {}",
@@ -109,13 +109,17 @@ impl KnownPeers {
         }
     }
 
+    pub(crate) fn lose(&mut self, node: NodeId) {
+        self.heard.remove(&node.0);
+    }
+
     pub(crate) fn note(&mut self, peer: NodeId, fault: Option<&NetFault>) {
         match fault {
             Some(fault) => {
                 let is_refusal = matches!(fault, NetFault::Refused(_));
                 if !is_refusal {
                     // Who answers nothing at its address may have been started again.
-                    self.heard.remove(&peer.0);
+                    self.lose(peer);
                 }
                 self.faults.insert(peer.0, (is_refusal, fault.to_string()));
             }
@@ -207,6 +211,9 @@ mod tests {
         assert_eq!(refused(&known, 2, 22, 5), None);
         tokio::time::advance(HEARD_FOR).await;
         assert_eq!(refused(&known, 2, 22, 6), None, "it was started again");
+        known.hear(NodeId(2), Who { folder: 22, start: 6 });
+        known.lose(NodeId(2));
+        assert_eq!(refused(&known, 2, 22, 7), None, "and once more, at once");
     }
 
     #[test]

@@ -41,7 +41,7 @@ pub use frame::{Frame, FrameBody, HEADER_BYTES, Kind, Lane};
 pub use frame::{framed, frames};
 pub use hello::Hello;
 pub use ids::{ClusterId, NodeId};
-pub use known_peers::{Peers, Who};
+pub use known_peers::{Peers, Who, another_folder};
 pub use links::{CallSender, Link, LinkCall, Links};
 pub use listener::{Listener, ListenerStop, Outbox, Receive, Session};
 pub use release::{BEHAVIOUR_FIRST, PeerVersions, Release};

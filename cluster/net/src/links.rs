@@ -337,7 +337,9 @@ impl Dialler {
                 }
             }
         };
-        tokio::select! { end = feed => end, end = write => end, end = read => end }
+        let broken = tokio::select! { end = feed => return end, end = write => end, end = read => end };
+        self.speech.lose(self.hello.to);
+        broken
     }
 
     fn deliver(&self, frame: Frame) -> Result<(), &'static str> {

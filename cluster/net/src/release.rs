@@ -8,7 +8,7 @@
 //! |---|---|
 //! | 3 | a hello says which versions its node knows |
 //! | 4 | what a shard is asked goes by its name, with the message that a client sent (`fen_cluster`'s `cluster/src/ask/reads.rs`). A heartbeat is a question of its own (`fen_raft`'s `cluster/raft/src/network.rs`) |
-//! | 5 | a node sends one heartbeat for all groups without traffic that it leads (`fen_raft`'s `cluster/raft/src/idle.rs`) |
+//! | 5 | a node sends one heartbeat for all groups without traffic that it leads (`fen_raft`'s `cluster/raft/src/idle.rs`). Before a snapshot a leader says where its terms began (`cluster/raft/src/term_starts.rs`) |
 //!
 //! **Behaviour**: what nodes make of the same log. All members must make the same of it, whichever release they run; so it is
 //! never the binary that decides, but the version in force: state of the directory and, in each shard's own log, a command
@@ -103,6 +103,14 @@ impl PeerVersions {
         self.disk.stale()
     }
 
+    /// From now on this node votes and takes entries.
+    ///
+    /// # Errors
+    /// Why it runs on an older copy of its disk, where that is known.
+    pub fn take_part(&self) -> Result<(), String> {
+        self.disk.take_part()
+    }
+
     /// What a hello to a peer ends with.
     pub(crate) fn introduce(&self, to: NodeId) -> Vec<u8> {
         [&self.who.encode()[..], &self.disk.introduce(to)].concat()
@@ -168,6 +176,11 @@ impl PeerVersions {
     /// A peer has answered at its own address.
     pub fn hear(&self, node: NodeId, who: Who) {
         self.peers().hear(node, who);
+    }
+
+    /// A peer has ended a connection: it may have been started again.
+    pub(crate) fn lose(&self, node: NodeId) {
+        self.peers().lose(node);
     }
 
     /// Whether a caller with a node's id is that node.

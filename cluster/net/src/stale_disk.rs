@@ -6,12 +6,15 @@
 //! lacks some of that runs on an older copy, says so to everybody, and takes part in nothing.
 //!
 //! **Invariants.** Only what is never taken back counts: starts, votes, and entries that are committed. What was seen of another
-//! folder says nothing about this one. A node of an earlier release says none of this, and passes over what it hears.
+//! folder says nothing about this one. A start that was found out before it took part in anything is forgotten, so that the newest disk can
+//! be given back. A node of an earlier release says none of this, and passes over what it hears.
 
 use crate::NodeId;
 use crate::known_peers::{Who, another_folder};
+use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
 /// Groups that a hello tells of at most: as many as there may be shards, and the directory.
@@ -90,11 +93,24 @@ pub(crate) struct OwnDisk {
     memory: Option<Arc<dyn DiskMemory>>,
     /// Why it is known to be an older copy, once it is.
     stale: Arc<watch::Sender<Option<String>>>,
+    /// Whether this start may have voted, or taken entries.
+    takes_part: Arc<AtomicBool>,
+    peers: Arc<Mutex<BTreeMap<NodeId, PeerStarts>>>,
+}
+
+/// What it takes to forget a peer's latest start.
+#[derive(Clone, Copy, Default, Debug)]
+struct PeerStarts {
+    /// The one that was seen before it.
+    before: Option<NodeStart>,
+    /// One that has taken part in nothing.
+    void: NodeStart,
 }
 
 impl Default for OwnDisk {
     fn default() -> Self {
-        Self { memory: None, stale: Arc::new(watch::channel(None).0) }
+        let (takes_part, peers) = Default::default();
+        Self { memory: None, stale: Arc::new(watch::channel(None).0), takes_part, peers }
     }
 }
 
@@ -105,6 +121,19 @@ impl OwnDisk {
 
     pub(crate) fn stale(&self) -> watch::Receiver<Option<String>> {
         self.stale.subscribe()
+    }
+
+    /// From now on this start takes part, unless it is known to be of an older copy: then why.
+    pub(crate) fn take_part(&self) -> Result<(), String> {
+        let stale = self.stale.borrow();
+        if stale.is_none() {
+            self.takes_part.store(true, Ordering::SeqCst);
+        }
+        stale.clone().map_or(Ok(()), Err)
+    }
+
+    fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, PeerStarts>> {
+        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn found_stale(&self, reason: String) -> StaleDisk {
@@ -120,7 +149,8 @@ impl OwnDisk {
     pub(crate) fn introduce(&self, to: NodeId) -> Vec<u8> {
         let Some(memory) = &self.memory else { return Vec::new() };
         let is_stale = self.stale.borrow().is_some();
-        Introduction { number: memory.start_number(), is_stale, seen: memory.seen_of(to) }.encode()
+        let is_void = is_stale && !self.takes_part.load(Ordering::SeqCst);
+        Introduction { number: memory.start_number(), is_stale, is_void, seen: memory.seen_of(to) }.encode()
     }
 
     /// Holds what a peer has said against what is known here. What it says of this node it has seen itself.
@@ -139,6 +169,14 @@ impl OwnDisk {
         let Some(memory) = &self.memory else { return Ok(start) };
         if let Some(lacks) = memory.lacks(&said.seen) {
             return Err(self.found_stale(refusal(own, &format!("{peer} has seen {lacks}"))));
+        }
+        if said.is_void {
+            let mut peers = self.peers();
+            let starts = peers.entry(peer).or_default();
+            starts.void = start;
+            if let Some(before) = starts.before.take_if(|_| memory.seen_of(peer).start == start) {
+                memory.note(peer, before);
+            }
         }
         if said.is_stale {
             return Err(StaleDisk::Peer(refusal(peer, "it has been told so by a peer")));
@@ -161,7 +199,11 @@ impl OwnDisk {
 
     /// A peer has answered a hello that told it what was seen of it: so it knows of every start before this one.
     pub(crate) fn note(&self, peer: NodeId, start: NodeStart) {
-        if let Some(memory) = self.memory.as_ref().filter(|_| start.number != 0) {
+        let Some(memory) = self.memory.as_ref().filter(|_| start.number != 0) else { return };
+        let mut peers = self.peers();
+        let (starts, latest) = (peers.entry(peer).or_default(), memory.seen_of(peer).start);
+        if start != latest && start != starts.void {
+            starts.before = Some(latest);
             memory.note(peer, start);
         }
     }
@@ -180,6 +222,8 @@ impl OwnDisk {
 struct Introduction {
     number: u64,
     is_stale: bool,
+    /// It is stale, and has known that before it took part in anything.
+    is_void: bool,
     seen: SeenDisk,
 }
 
@@ -187,7 +231,8 @@ impl Introduction {
     fn encode(&self) -> Vec<u8> {
         let SeenDisk { start, logs } = &self.seen;
         let logs = &logs[..logs.len().min(LOGS_MAX)];
-        let words = [self.number, u64::from(self.is_stale), start.folder, start.number, start.start];
+        let flags = u64::from(self.is_stale) | u64::from(self.is_void) << 1;
+        let words = [self.number, flags, start.folder, start.number, start.start];
         let words = words.into_iter().chain([logs.len() as u64]);
         let logs = logs.iter().flat_map(|log| [u64::from(log.group), log.term, log.index, log.voted]);
         words.chain(logs).flat_map(u64::to_le_bytes).collect()
@@ -199,7 +244,7 @@ impl Introduction {
             bytes.chunks_exact(8).filter_map(|word| word.first_chunk().copied().map(u64::from_le_bytes));
         let mut read = || {
             let mut next = || words.next();
-            let (number, is_stale) = (next()?, next()? != 0);
+            let (number, flags) = (next()?, next()?);
             let start = NodeStart { folder: next()?, number: next()?, start: next()? };
             let count = usize::try_from(next()?).ok().filter(|count| *count <= LOGS_MAX)?;
             let mut logs = Vec::new();
@@ -207,7 +252,12 @@ impl Introduction {
                 let group = u32::try_from(next()?).ok()?;
                 logs.push(SeenLog { group, term: next()?, index: next()?, voted: next()? });
             }
-            Some(Self { number, is_stale, seen: SeenDisk { start, logs } })
+            Some(Self {
+                number,
+                is_stale: flags & 1 != 0,
+                is_void: flags & 2 != 0,
+                seen: SeenDisk { start, logs },
+            })
         };
         read().unwrap_or_default()
     }
@@ -219,16 +269,18 @@ mod tests {
 
     /// Its own latest start, and what was seen of everybody else.
     #[derive(Debug)]
-    struct Memory(NodeStart, SeenDisk);
+    struct Memory(NodeStart, Mutex<NodeStart>);
 
     impl DiskMemory for Memory {
         fn start_number(&self) -> u64 {
             self.0.number
         }
         fn seen_of(&self, _peer: NodeId) -> SeenDisk {
-            self.1.clone()
+            SeenDisk { start: *self.1.lock().unwrap(), logs: Vec::new() }
         }
-        fn note(&self, _peer: NodeId, _start: NodeStart) {}
+        fn note(&self, _peer: NodeId, start: NodeStart) {
+            *self.1.lock().unwrap() = start;
+        }
         fn lacks(&self, seen: &SeenDisk) -> Option<String> {
             (seen.start.number > self.0.number).then(|| format!("start {}", seen.start.number))
         }
@@ -242,7 +294,7 @@ mod tests {
 
     /// A node that runs as `own` and has seen `seen` of its peer.
     fn disk(own: NodeStart, seen: NodeStart) -> OwnDisk {
-        OwnDisk::new(Arc::new(Memory(own, SeenDisk { start: seen, logs: Vec::new() })))
+        OwnDisk::new(Arc::new(Memory(own, Mutex::new(seen))))
     }
 
     fn meet(here: &OwnDisk, there: &OwnDisk, said_start: u64) -> Result<NodeStart, StaleDisk> {
@@ -283,9 +335,36 @@ mod tests {
     }
 
     #[test]
+    fn the_newest_disk_comes_back_unless_a_copy_has_taken_part() {
+        for takes_part in [false, true] {
+            let here = disk(start(1, 10), start(4, 40));
+            for number in [5, 6] {
+                let copy = disk(start(number, 99), NodeStart::default());
+                let shown = meet(&here, &copy, 99).ok().unwrap();
+                here.note(NodeId(1), shown);
+                if takes_part {
+                    copy.take_part().unwrap();
+                }
+                copy.found_stale("another peer knows better".to_owned());
+                assert!(copy.take_part().is_err());
+                assert!(meet(&here, &copy, 99).is_err());
+                // Its answer to another hello may come late.
+                here.note(NodeId(1), shown);
+            }
+            let newest = disk(start(5, 50), NodeStart::default());
+            assert_eq!(meet(&here, &newest, 50).is_err(), takes_part);
+        }
+    }
+
+    #[test]
     fn what_is_said_is_heard_and_what_is_cut_short_counts_for_nothing() {
         let logs = (1..4).map(|group| SeenLog { group, term: 2, index: 9, voted: 3 }).collect();
-        let said = Introduction { number: 5, is_stale: true, seen: SeenDisk { start: start(6, 60), logs } };
+        let said = Introduction {
+            number: 5,
+            is_stale: true,
+            is_void: true,
+            seen: SeenDisk { start: start(6, 60), logs },
+        };
         let bytes = said.encode();
         assert_eq!(Introduction::decode(&bytes), said);
         for length in 0..bytes.len() {

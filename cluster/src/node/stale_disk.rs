@@ -167,8 +167,7 @@ pub(crate) async fn hear_peers(links: &Links, router: &Router) -> Result<(), Nod
         .into_iter()
         .map(|(node, address)| hear(links, node, links.link(node, &address, Lane::Forward)));
     join_all(hearing).await;
-    let reason = links.speech().stale_disk().borrow().clone();
-    let Some(reason) = reason else { return Ok(()) };
+    let Err(reason) = links.speech().take_part() else { return Ok(()) };
     tell_peers(links, router).await;
     Err(NodeFault::StaleDisk(reason))
 }
