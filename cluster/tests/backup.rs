@@ -9,7 +9,8 @@ use fen_api::Client;
 use fen_book::{CreateTransferStatus as Status, TimeoutSeconds, Transfer, TransferFlags};
 use fen_cluster::backup::{self, BackupFault, Progress};
 use fen_cluster::{Config, Limits};
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -210,11 +211,46 @@ async fn a_damaged_backup_is_named_and_mended_by_the_next() {
     backup::take(&test_cluster.client, sealed_by(&[&newest]), false, &unheard).await.unwrap();
     configs[0].data = elsewhere.path().join("newest");
     backup::restore(sealed_by(&[&newest]), None, &configs, None, &unheard).unwrap();
-    // What has rotted and no backup needs is nobody's trouble.
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damage_to_an_earlier_backup_is_told_every_night_until_nobody_needs_the_file() {
+    let test_cluster = TestCluster::found_with(1, None, &limits()).await;
+    let folder = tempfile::tempdir().unwrap();
+    let take = async |reads_all| {
+        backup::take_checked(&test_cluster.client, folder.path(), reads_all, &|_progress| {}).await.unwrap()
+    };
+    let files = |of: &str| -> BTreeSet<PathBuf> {
+        std::fs::read_dir(folder.path().join(of)).unwrap().map(|entry| entry.unwrap().path()).collect()
+    };
+    let first = folder.path().join(take(false).await.name);
+    let of_first = files("contents");
+    test_cluster.open(&[BANK, customer(1)]).await;
+    for file in &of_first {
+        std::fs::write(file, vec![0; std::fs::read(file).unwrap().len()]).unwrap();
+    }
+    take(false).await;
+    let elsewhere = tempfile::tempdir().unwrap();
+    let data = elsewhere.path().join("data");
+    let mut configs = vec![Config { cluster: "feed".to_owned(), data, ..test_cluster.configs[0].clone() }];
+    restore(folder.path(), &mut configs).expect("a new backup counts on no list that has rotted");
+
+    let damaged = take(true).await.damaged;
+    assert!(
+        !damaged.is_empty() && damaged.iter().all(|path| of_first.contains(Path::new(path))),
+        "{damaged:?}"
+    );
+    assert_eq!(take(false).await.damaged, damaged, "whichever night it is");
+    for path in damaged.iter().map(PathBuf::from).chain([folder.path().join("DAMAGED")]) {
+        std::fs::remove_file(path).unwrap();
+    }
+    assert_eq!(take(false).await.damaged, damaged, "what is gone is missed at once");
+    std::fs::write(&first, "{").unwrap();
+    assert_eq!(take(false).await.damaged, [first.display().to_string()]);
+    std::fs::remove_file(first).unwrap();
     std::fs::write(folder.path().join("contents").join("0".repeat(64)), "rot").unwrap();
-    let last = sealed_by(&[&newest]);
-    let taken = backup::take_checked(&test_cluster.client, last, true, &unheard).await.unwrap();
-    assert_eq!(taken.damaged, Vec::<String>::new());
+    std::fs::write(folder.path().join("notes.json"), "{}").unwrap();
+    assert_eq!(take(true).await.damaged, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]

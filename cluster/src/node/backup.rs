@@ -5,6 +5,7 @@
 //! contents/<hash>                          the directory, and what each shard's snapshot consists of
 //! pages/<2 hex>/<hash>                     64 KiB pages of checkpoints
 //! segments/<number>-<hash>.seg             the sealed journals, as they lie with the nodes
+//! DAMAGED                                  files that were found damaged, while there are any: `damage.rs`
 //! ```
 //! **Invariants.** Every file is named by the hash of what is in it, and is in its place whole or not at all. So a second
 //! backup adds what is new, an interrupted one goes on with what is there, and a file that has changed is found when it is
@@ -16,6 +17,7 @@
 //! leads to may go) and sending it away; see `ops/runbooks/Backup.md`. With a key all but the `.json` is encrypted: `keys.rs`. Tested in
 //! `tests/backup.rs`.
 
+mod damage;
 mod fetch;
 mod restore;
 mod span;
@@ -31,13 +33,11 @@ pub use span::{RestorableSpan, span};
 pub use until::Moment;
 
 use crate::config::Config;
-use crate::shard::snapshot::Contents;
+use damage::Turn;
 use data_encoding::HEXLOWER;
 use fen_api::ClientFault;
-use fen_store::segment::{self, SegmentHash};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -72,34 +72,6 @@ pub enum BackupFault {
 fn at(path: &Path) -> impl FnOnce(io::Error) -> BackupFault {
     let path = path.display().to_string();
     move |source| BackupFault::File { path, source }
-}
-
-/// Which files of a folder are read this time: all of them within a week of nightly backups, or all at once.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Turn {
-    All,
-    OfDay(u64),
-}
-
-impl Turn {
-    const DAYS: u64 = 7;
-
-    fn today() -> Self {
-        let seconds = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
-        Self::OfDay(seconds / 86_400 % Self::DAYS)
-    }
-
-    /// Names are hashes, and fall on all days alike.
-    fn is_of(self, path: &Path) -> bool {
-        match self {
-            Self::All => true,
-            Self::OfDay(day) => {
-                let sum =
-                    Folder::name(path).bytes().fold(0, |sum, byte| sum * 31 % 1_000_003 + u64::from(byte));
-                sum % Self::DAYS == day
-            }
-        }
-    }
 }
 
 /// Whether a file that was read is the one that is asked for.
@@ -238,63 +210,6 @@ impl Folder {
         Err(BackupFault::Refused(format!("{}: {reason}", self.path.display())))
     }
 
-    /// What the backups that are there need, by the files' names; `None` where one cannot say.
-    fn needed(&self) -> Option<HashSet<String>> {
-        let mut needed = HashSet::new();
-        for backup in self.backups().ok()? {
-            let manifest = self.read_manifest(&backup).ok()?;
-            needed.insert(manifest.directory);
-            for ShardPart { contents, .. } in manifest.shards {
-                if !needed.insert(contents.clone()) {
-                    continue;
-                }
-                // What a damaged list names, nobody knows; that it is damaged is told.
-                let Some(listed) =
-                    self.read_contents(&contents).ok().and_then(|listed| Contents::decode(listed.into()))
-                else {
-                    continue;
-                };
-                needed.extend(listed.segments.iter().map(|part| segment::file_name(part.number, &part.hash)));
-                needed.extend(listed.pages.iter().map(|part| HEXLOWER.encode(&part.hash)));
-            }
-        }
-        Some(needed)
-    }
-
-    /// Files of all backups that are not what their names say; of those whose turn it is.
-    fn damaged(&self, turn: Turn) -> Vec<PathBuf> {
-        let names = |folder: &Path| -> Vec<PathBuf> {
-            let entries = fs::read_dir(folder).into_iter().flatten().filter_map(Result::ok);
-            entries.map(|entry| entry.path()).collect()
-        };
-        let pages = names(&self.path.join("pages")).into_iter().flat_map(|folder| names(&folder));
-        let others = ["contents", "segments"].into_iter().flat_map(|folder| names(&self.path.join(folder)));
-        let is_file = |path: &PathBuf| path.extension().is_none_or(|extension| extension == "seg");
-        let due = pages.chain(others).filter(|path| is_file(path) && turn.is_of(path));
-        let mut damaged: Vec<PathBuf> = due.filter(|path| !self.is_as_named(path)).collect();
-        // What no backup needs any more harms none.
-        if !damaged.is_empty()
-            && let Some(needed) = self.needed()
-        {
-            damaged.retain(|path| needed.contains(&Self::name(path)));
-        }
-        damaged.sort();
-        damaged
-    }
-
-    fn is_as_named(&self, path: &Path) -> bool {
-        let (name, bytes) = match (Self::name(path), self.read(path)) {
-            (name, Ok(bytes)) => (name, bytes),
-            // Of backups that were removed together with their key, or of one that others have.
-            (_, Err(BackupFault::Refused(reason))) => return reason.contains(keys::NOT_GIVEN),
-            (_, Err(_)) => return false,
-        };
-        match segment::parse_file_name(&name) {
-            Some((_, hash)) => SegmentHash::of(&bytes) == hash,
-            None => hash_of(&bytes).starts_with(&name),
-        }
-    }
-
     fn contents(&self, hash: &str) -> PathBuf {
         self.path.join("contents").join(hash)
     }
@@ -314,7 +229,8 @@ impl Folder {
         let hash = hash_of(bytes);
         let path = self.contents(&hash);
         let is_same: &IsSound<'_> = &|kept| kept == bytes;
-        if !self.has(&path, bytes.len() as u64, (turn == Turn::All).then_some(is_same)) {
+        let is_there = self.has(&path, bytes.len() as u64, (turn == Turn::All).then_some(is_same));
+        if !is_there || !self.read(&path).is_ok_and(|kept| is_same(&kept)) {
             self.write(&path, bytes)?;
         }
         Ok(hash)

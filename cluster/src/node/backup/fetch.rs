@@ -96,7 +96,7 @@ pub async fn take_checked(
                 let manifest = Manifest { version: VERSION, cluster: begun.cluster_id, directory, shards };
                 let progress = *fetch.progress.lock().unwrap_or_else(PoisonError::into_inner);
                 let (is_checked, faults) = (begun.is_checked, begun.faults);
-                let damaged = folder.damaged(fetch.turn);
+                let damaged = folder.damaged(fetch.turn)?;
                 let damaged = damaged.iter().map(|path| path.display().to_string()).collect();
                 break (manifest, Taken { name: String::new(), progress, is_checked, faults, damaged });
             }

@@ -168,7 +168,7 @@ pub(super) fn back_up(asked: &Backup, json: bool) -> Result<(), Failure> {
     })?;
     if faults.is_empty() && !damaged.is_empty() {
         return Err(Failure::refused(format!(
-            "this backup is whole, but {} {} of earlier ones {} damaged, the first is {}",
+            "this backup is whole, but {} {} of earlier ones {} damaged or gone, the first is {}",
             damaged.len(),
             plural(damaged.len() as u64, "file", "files"),
             plural(damaged.len() as u64, "is", "are"),
