@@ -189,6 +189,18 @@ impl Gateway {
         self.office.router.directory_now(call.deadline).await.map(|_| ())
     }
 
+    /// For a command that this node answers alone, so that no shard judges it again: where the caller was let in by grants that have
+    /// changed since, he is to ask again.
+    pub(super) async fn was_judged_by_present_grants(&self, call: &Call) -> Result<(), ServeFault> {
+        let router = &self.office.router;
+        let written = Caller::current().and_then(|caller| caller.written());
+        let Some(written) = written.filter(|_| router.directory().access.mode() == Mode::Closed) else {
+            return Ok(());
+        };
+        let present = router.directory_now(call.deadline).await?.access.grants_version();
+        if present > written.grants() { Err(ServeFault::Busy) } else { Ok(()) }
+    }
+
     /// Until every shard judges by the grants that hold now: a role that was taken away is then gone everywhere.
     pub(super) async fn grants_hold(&self, call: &Call) -> Result<(), ServeFault> {
         let directory = self.office.router.directory_now(call.deadline).await?;

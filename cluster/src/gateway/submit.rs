@@ -64,6 +64,9 @@ impl Gateway {
                     batch_split::transfers(&directory, &records, &found, &refused)
                         .map_err(ServeFault::Refused)?
                 };
+                if split.parts.is_empty() && !split.apart.is_empty() {
+                    self.was_judged_by_present_grants(call).await?;
+                }
                 let firsts: Vec<TransferId> = split.apart.iter().map(|apart| apart.first.id).collect();
                 let known = crossed::transfers(&self.office.router, &firsts, call.deadline).await?;
                 let mut answers = self.submit_parts(kind_number, split.parts, call).await?;
