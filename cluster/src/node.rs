@@ -91,6 +91,8 @@ pub struct NodeContext {
     pub(crate) files: PathBuf,
     /// Rung when an operator wants it to start again.
     pub(crate) restart: tokio::sync::Notify,
+    /// The configuration that it would read then.
+    pub(crate) config_file: OnceLock<PathBuf>,
 }
 
 impl NodeContext {
@@ -108,6 +110,9 @@ impl NodeContext {
             let shard = directory.shard(GroupId(group.group));
             group.wanted = shard.map_or_else(|| directory.keepers.clone(), |shard| shard.wanted.clone());
             group.slots = directory.slots_of(GroupId(group.group));
+            for lag in &mut group.lags {
+                lag.is_silent = self.router.clocks().is_silent(lag.node);
+            }
         }
         let node = |(id, entry): (&u64, &NodeEntry)| wire::Node {
             id: *id,
@@ -166,6 +171,11 @@ impl NodeContext {
         let known = self.router.directory();
         if !known.is_founded() && !self.router.refusals().is_empty() {
             return refused(self.not_founded());
+        }
+        if known.standby.is_some() {
+            return refused(
+                "this site is a standby: it was founded by fen cluster follow, and needs no init".to_owned(),
+            );
         }
         if known.is_founded() {
             let shards = known.shards.len();

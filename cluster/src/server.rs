@@ -144,8 +144,7 @@ impl Node {
         let builder = Builder { config, environment, log_writer, links, inbox, groups, router };
         let (wire, address) = (&*builder.environment.wire, builder.config.peer_address);
         let listener = Listener::bind_on(wire, address, cluster, node, security).await?.speaking(speech);
-        let peers = listener.serve(Arc::new(builder.groups.clone()))?;
-        builder.start_directory(machine).await?;
+        let peers = builder.start_directory(machine, listener).await?;
         let machine = match builder.environment.door {
             ClientDoor::Open => {
                 Some(Host { data: builder.config.data.clone(), credentials: credentials.clone() })
@@ -165,6 +164,7 @@ impl Node {
             customers: Arc::new(CustomerStore::new(builder.config.data.join("customers"), node.0)),
             files: builder.config.data.join("batches"),
             restart: tokio::sync::Notify::new(),
+            config_file: OnceLock::new(),
         });
         office.router.recent().belongs_to(&office);
         let sites = standby::begin(office.router.clone(), &builder.environment, cluster.0).await;
@@ -250,6 +250,11 @@ impl Node {
         later
     }
 
+    /// From now on it refuses to start again while this configuration cannot be read: it would not come back.
+    pub fn starts_again_from(&self, config_file: std::path::PathBuf) {
+        self.office.config_file.get_or_init(|| config_file);
+    }
+
     /// Waits until an operator wants the node to start again: [`Self::stop`] it, then start it with the program that is installed.
     pub async fn asked_to_restart(&self) {
         self.office.restart.notified().await;
@@ -325,10 +330,17 @@ impl Builder {
         }
     }
 
-    /// The directory says who the peers are. None of them reaches its group here, and it asks for no vote, before they were heard.
-    async fn start_directory(&self, machine: DirectoryMachine) -> Result<(), NodeFault> {
+    /// The directory says who the peers are. None of them is let in before it is read; none reaches its group here, and it asks for no vote,
+    /// before they were heard.
+    async fn start_directory(
+        &self,
+        machine: DirectoryMachine,
+        listener: Listener,
+    ) -> Result<ListenerStop, NodeFault> {
         let directory = ReplicationGroup::start(&self.site(), GroupId::DIRECTORY, machine).await?;
         directory.may_lead(false);
+        self.links.speech().know(self.router.directory().peers());
+        let peers = listener.serve(Arc::new(self.groups.clone()))?;
         if let Err(stale) = stale_disk::hear_peers(&self.links, &self.router).await {
             directory.stop().await;
             return Err(stale);
@@ -336,7 +348,7 @@ impl Builder {
         directory.may_lead(true);
         self.groups.add(directory.clone());
         self.router.set_directory_group(directory);
-        Ok(())
+        Ok(peers)
     }
 
     fn fetcher(&self) -> Fetcher<'_> {

@@ -11,7 +11,7 @@ use crate::services::{cluster, ledger};
 use crate::silent::{DOUBT_PATIENCE, DOUBT_PATIENCE_MAX, FirstAnswer, answers, hangs, words};
 use crate::together::{self, Carrier, Together};
 use crate::token::{Token, Way};
-use crate::{LEADER_KEY, MESSAGE_BYTES_MAX, RETRY_KEY, wire};
+use crate::{AGE_KEY, LEADER_KEY, MESSAGE_BYTES_MAX, RETRY_KEY, wire};
 use bytes::Bytes;
 use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, BusinessDate, CreateAccountStatus, CreateTransferStatus,
@@ -97,6 +97,7 @@ struct Shared {
     nodes: Mutex<Nodes>,
     together: Together,
     first_answer: FirstAnswer,
+    hears_age: Option<fn(Duration)>,
 }
 
 /// Whom to ask.
@@ -138,8 +139,9 @@ impl Client {
     fn with(nodes: Nodes, options: ClientOptions, token: Option<Token>, follows_leader: bool) -> Self {
         let (nodes, together, first_answer) =
             (Mutex::new(nodes), Together::default(), FirstAnswer::default());
-        let reason = None;
-        let shared = Shared { options, token, reason, follows_leader, nodes, together, first_answer };
+        let (reason, hears_age) = (None, None);
+        let shared =
+            Shared { options, token, reason, follows_leader, nodes, together, first_answer, hears_age };
         Self { shared: Arc::new(shared) }
     }
 
@@ -163,6 +165,16 @@ impl Client {
     pub fn reaching_somebody_within(mut self, patience: Duration) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
             shared.first_answer = FirstAnswer::within(patience);
+        }
+        self
+    }
+
+    /// The same, which tells how old an answer is at most where it is not of the present: one of a standby site. For a client that has
+    /// not been cloned yet.
+    #[must_use]
+    pub fn telling_age(mut self, hears_age: fn(Duration)) -> Self {
+        if let Some(shared) = Arc::get_mut(&mut self.shared) {
+            shared.hears_age = Some(hears_age);
         }
         self
     }
@@ -428,23 +440,29 @@ impl Client {
             let (index, channel) = self.nodes(Nodes::choose);
             let way = Way { channel, token: self.shared.token.clone(), reason: self.shared.reason.clone() };
             let left = deadline.saturating_duration_since(Instant::now());
-            // What is asked twice may hear another answer, so a node that was never heard is asked something else first.
-            let is_there = self.nodes(|nodes| nodes.is_known(index)) || answers(way.clone(), doubt).await;
-            let answer = if is_there {
+            let asking = async {
+                // What is asked twice may hear another answer, so a node that was never heard is asked something else first.
+                if !self.nodes(|nodes| nodes.is_known(index)) && !answers(way.clone(), doubt).await {
+                    return None;
+                }
                 self.nodes(|nodes| nodes.note_known(index));
                 let other = Way { channel: self.nodes(|nodes| nodes.next_to(index)), ..way.clone() };
                 let has_other = self.nodes(|nodes| nodes.channels.len() > 1);
                 tokio::select! {
                     answer = tokio::time::timeout(attempt.min(left), ask(way.clone())) => answer.ok(),
-                    () = hangs(way, other), if has_other => None,
+                    () = hangs(way.clone(), other), if has_other => None,
                 }
-            } else {
-                None
+            };
+            let answer = tokio::select! {
+                biased;
+                answer = asking => answer,
+                () = self.shared.first_answer.is_missed(way.clone(), begun) => None,
             };
             self.shared.first_answer.note(answer.as_ref());
             let last = match answer {
                 Some(Ok(response)) => {
                     self.heed_hint(response.metadata());
+                    self.tell_age(response.metadata());
                     return Ok(response.into_inner());
                 }
                 Some(Err(status)) => {
@@ -493,6 +511,14 @@ impl Client {
 
     fn nodes<T>(&self, act: impl FnOnce(&mut Nodes) -> T) -> T {
         act(&mut self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn tell_age(&self, metadata: &tonic::metadata::MetadataMap) {
+        if let Some(hears_age) = self.shared.hears_age
+            && let Some(age_ms) = metadata.get(AGE_KEY).and_then(|value| value.to_str().ok()?.parse().ok())
+        {
+            hears_age(Duration::from_millis(age_ms));
+        }
     }
 
     /// Goes to the leader next time, if the node said who it is; gives the node's wish for a pause.

@@ -53,6 +53,9 @@ pub struct Sample {
     /// Free on its disk.
     #[prost(uint64, tag = "8")]
     pub disk_free_bytes: u64,
+    /// Processor time that the process has taken.
+    #[prost(uint64, tag = "9")]
+    pub processor_ms: u64,
 }
 
 /// Something that happened.

@@ -17,6 +17,9 @@ pub(crate) const DOUBT_PATIENCE_MAX: Duration = Duration::from_secs(5);
 /// After so long without an answer a node is asked something else, and has as long again to say anything.
 const SILENCE: Duration = Duration::from_secs(2);
 
+/// An attempt that begins at the last moment has so long to say why it fails.
+const LAST_ATTEMPT: Duration = Duration::from_millis(200);
+
 /// How long a client tries to reach anybody at all, before it has its whole patience.
 #[derive(Default)]
 pub(crate) struct FirstAnswer {
@@ -39,6 +42,24 @@ impl FirstAnswer {
         if is_heard {
             self.is_heard.store(true, Ordering::Relaxed);
         }
+    }
+
+    /// Ends once a call that has begun then has reached nobody in time. A node that works on it is asked something else, which it answers.
+    pub(crate) async fn is_missed(&self, way: Way, begun: Instant) {
+        let is_heard = || self.is_heard.load(Ordering::Relaxed);
+        if let Some(patience) = self.patience.filter(|_| !is_heard()) {
+            let end = (begun + patience).max(Instant::now() + LAST_ATTEMPT);
+            let asking = async {
+                tokio::time::sleep(DOUBT_PATIENCE).await;
+                self.note(Some(&cluster(way).status(wire::StatusRequest {}).await));
+                std::future::pending::<()>().await;
+            };
+            let _over = tokio::time::timeout_at(end, asking).await;
+            if !is_heard() {
+                return;
+            }
+        }
+        std::future::pending::<()>().await;
     }
 
     /// Whether a call that has begun then is to be given up, for nobody was ever reached.

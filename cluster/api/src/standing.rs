@@ -30,6 +30,22 @@ pub struct Standing {
     pub has_left: bool,
 }
 
+/// A group's name.
+pub fn name(group: u32) -> String {
+    if group == 0 { "directory".to_owned() } else { format!("shard {group}") }
+}
+
+/// How a node begins to say that its member of a group has stopped.
+pub fn has_stopped(group: u32) -> String {
+    format!("{} has stopped there", name(group))
+}
+
+/// What a node says of its member of a group, where that has stopped.
+pub fn stop_of(health: &wire::HealthReply, group: u32) -> Option<&String> {
+    let beginning = has_stopped(group);
+    health.refusals.iter().find(|reason| reason.starts_with(&beginning))
+}
+
 impl Standing {
     /// From one node's word on the whole, and each node's on itself; `plan` and `releases` are still to come.
     pub fn of(mut reply: wire::StatusReply, told: Vec<(u64, Result<StatusAnswer, String>)>) -> Self {
@@ -86,12 +102,23 @@ impl Standing {
         self.silent.iter().map(|(node, _)| *node).chain(refused).collect()
     }
 
+    /// A group's voters that are lost, have stopped, or that its leader does not reach.
+    pub(crate) fn lost_voters(&self, group: &wire::GroupStatus) -> usize {
+        let mut lost = self.lost_nodes();
+        lost.extend(group.lags.iter().filter(|lag| lag.is_silent).map(|lag| lag.node));
+        lost.extend(
+            self.healths
+                .iter()
+                .filter(|health| stop_of(health, group.group).is_some())
+                .map(|health| health.node),
+        );
+        group.voters.iter().filter(|node| lost.contains(node)).count()
+    }
+
     /// How many more nodes may be lost before some group stops; nothing where one has stopped.
     pub fn spare_nodes(&self) -> Option<usize> {
-        let lost = self.lost_nodes();
         let spare = |group: &wire::GroupStatus| {
-            let lost = group.voters.iter().filter(|node| lost.contains(node)).count();
-            let spare = (group.voters.len().saturating_sub(1) / 2).checked_sub(lost)?;
+            let spare = (group.voters.len().saturating_sub(1) / 2).checked_sub(self.lost_voters(group))?;
             self.commits(group).then_some(spare)
         };
         let spare: Option<Vec<usize>> = self.groups.iter().map(spare).collect();

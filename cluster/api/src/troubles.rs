@@ -5,10 +5,12 @@
 #[allow(deprecated, reason = "programs written for release 0.2.0 know it by this name")]
 pub use crate::released::Trouble;
 
+pub use crate::standing::name;
+
 use crate::standing::Standing;
 use crate::wire;
 use fen_terms::shown::{count, plural};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A member that lacks more entries than this is behind; fewer are on their way.
 const BEHIND: u64 = 1_000;
@@ -39,11 +41,6 @@ impl Problem {
     fn new(what: String, help: &'static str) -> Self {
         Self { what, help }
     }
-}
-
-/// A group's name.
-pub fn name(group: u32) -> String {
-    if group == 0 { "directory".to_owned() } else { format!("shard {group}") }
 }
 
 impl Standing {
@@ -83,6 +80,7 @@ fn of(told: &Standing) -> Vec<Problem> {
         )
     });
     troubles.extend(silent);
+    troubles.extend(unreached(told));
     troubles.extend(time_ahead(told));
     troubles.extend(told.groups.iter().filter_map(|group| cut_off(told, group)));
     for group in &told.groups {
@@ -131,6 +129,23 @@ fn refused_nodes(told: &Standing) -> Vec<&String> {
         }
     }
     reasons.into_values().collect()
+}
+
+/// Nodes that answer clients, and not the leaders of their groups.
+fn unreached(told: &Standing) -> Vec<Problem> {
+    let lost = told.lost_nodes();
+    let silent = told
+        .groups
+        .iter()
+        .flat_map(|group| group.lags.iter().filter(|lag| lag.is_silent).map(|lag| (lag.node, group.leader)));
+    let silent: BTreeSet<(u64, u64)> = silent.filter(|(node, _)| !lost.contains(node)).collect();
+    let problem = |(node, leader): (u64, u64)| {
+        Problem::new(
+            format!("node {node} runs, but does not answer node {leader}: it gets no entries from there"),
+            "see to the network and the firewall between the two, at its address for peers",
+        )
+    };
+    silent.into_iter().map(problem).collect()
 }
 
 /// Shards whose stamps are ahead of the time of day, as every member finds that says so.
@@ -210,8 +225,7 @@ fn archives(told: &Standing, troubles: &mut Vec<Problem>) {
 /// Members that are lost or behind.
 fn members(told: &Standing, group: &wire::GroupStatus) -> Vec<Problem> {
     let name = name(group.group);
-    let lost = told.lost_nodes();
-    let (lost, voters) = (group.voters.iter().filter(|node| lost.contains(node)).count(), group.voters.len());
+    let (lost, voters) = (told.lost_voters(group), group.voters.len());
     let mut troubles = Vec::new();
     // Of one that has stopped, this is no news; nor of one that was never meant to outlive a node.
     if voters > 1 && voters.saturating_sub(lost + 1) <= voters / 2 && told.commits(group) {
@@ -279,6 +293,7 @@ fn machine(health: &wire::HealthReply, troubles: &mut Vec<Problem>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::standing::has_stopped;
 
     fn group(number: u32, leader: u64) -> wire::GroupStatus {
         wire::GroupStatus { group: number, leader, voters: vec![1, 2, 3], ..wire::GroupStatus::default() }
@@ -342,6 +357,28 @@ mod tests {
         let knows = wire::HealthReply { refused: vec![reason.to_owned()], ..health(1, "") };
         let found = words(&[group(1, 1)], &[], &[knows]);
         assert_eq!(found, [reason, "shard 1: with one more node lost it stops"], "it runs, and is no voter");
+    }
+
+    #[test]
+    fn a_node_that_its_leader_does_not_reach_is_lost_though_it_answers_clients() {
+        let lags = vec![wire::Lag { node: 3, entries: 24, is_unheard: false, is_silent: true }];
+        let groups = [wire::GroupStatus { lags, ..group(1, 1) }];
+        let stops = "shard 1: with one more node lost it stops";
+        let found = words(&groups, &[], &[health(1, ""), health(3, "")]);
+        assert_eq!(found, ["node 3 runs, but does not answer node 1: it gets no entries from there", stops]);
+        let found = words(&groups, &[(3, "nothing".to_owned())], &[health(1, "")]);
+        assert_eq!(found, ["node 3 does not answer: nothing", stops]);
+    }
+
+    #[test]
+    fn a_member_that_has_stopped_is_lost_to_its_own_group() {
+        let stopped =
+            wire::HealthReply { refusals: vec![format!("{}: why", has_stopped(1))], ..health(3, "") };
+        let found = words(&[group(1, 1), group(10, 1)], &[], &[health(1, ""), stopped]);
+        assert_eq!(
+            found,
+            ["shard 1: with one more node lost it stops", "node 3: shard 1 has stopped there: why"]
+        );
     }
 
     #[test]

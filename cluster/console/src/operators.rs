@@ -7,6 +7,7 @@ mod events;
 mod hour;
 mod nodes;
 mod overview;
+mod room;
 
 pub(crate) use overview::overview;
 

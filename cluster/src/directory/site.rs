@@ -70,6 +70,9 @@ pub struct Takeover {
     pub at: u64,
     /// Where that cluster's feed goes on.
     pub feed: String,
+    /// Why no fence could be put into that cluster's log archive; empty where one was.
+    #[serde(default)]
+    pub fence_fault: String,
 }
 
 /// An entry of the followed directory's log.
@@ -107,6 +110,9 @@ pub enum SiteChange {
     TakenOver {
         /// See [`Takeover::feed`].
         feed: String,
+        /// See [`Takeover::fence_fault`].
+        #[serde(default)]
+        fence_fault: String,
     },
     /// This site is shut out.
     Fence(SiteFence),
@@ -179,10 +185,10 @@ impl Directory {
         match change {
             SiteChange::Followed { .. } => Err("only a standby follows".to_owned()),
             SiteChange::Promote { by, at } => self.promote(by, at),
-            SiteChange::TakenOver { feed } => {
+            SiteChange::TakenOver { feed, fence_fault } => {
                 if let Some(Standby { site, cluster, reached: at, .. }) = self.standby.take() {
                     self.term += 1;
-                    self.takeover = Some(Takeover { site, cluster, at, feed });
+                    self.takeover = Some(Takeover { site, cluster, at, feed, fence_fault });
                 }
                 Ok(())
             }
@@ -257,7 +263,8 @@ mod tests {
         assert!(open.serves_nobody().unwrap().contains("is a standby"));
         open.change_site(SiteChange::Promote { by: None, at: 5 }).unwrap();
         assert!(open.serves_nobody().unwrap().contains("taking over"));
-        open.change_site(SiteChange::TakenOver { feed: "1:1.1.1".into() }).unwrap();
+        open.change_site(SiteChange::TakenOver { feed: "1:1.1.1".into(), fence_fault: String::new() })
+            .unwrap();
         assert_eq!((open.serves_nobody(), open.term), (None, 1));
         assert_eq!(open.takeover.as_ref().map(|takeover| takeover.at), Some(70));
 

@@ -134,6 +134,12 @@ impl Cluster for Gateway {
                 self.office.node
             ))));
         }
+        if let Some(Err(fault)) = self.office.config_file.get().map(|file| crate::Config::read(file)) {
+            return Err(status(ServeFault::Refused(format!(
+                "node {node} goes on as it is, for its configuration cannot be read; if only a newer release can, restart it by hand: \
+                 {fault}"
+            ))));
+        }
         self.note_order(&format!("node {node} starts again"));
         self.office.restart.notify_one();
         Ok(Response::new(wire::RestartReply {}))

@@ -170,7 +170,10 @@ fn of_groups(office: &NodeContext, gauges: &mut Gauges) {
     // Only its leader knows who is there. A group of one was never meant to outlive its node.
     let led = groups.iter().filter(|group| group.leader == node && group.voters.len() > 1);
     let spare = led.map(|status| {
-        let is_there = |voter: &&u64| **voter == node || office.router.fault_of(NodeId(**voter)).is_none();
+        let is_away = |voter: u64| {
+            office.router.fault_of(NodeId(voter)).is_some() || office.router.clocks().is_silent(voter)
+        };
+        let is_there = |voter: &&u64| **voter == node || !is_away(**voter);
         let there = status.voters.iter().filter(is_there).count();
         (group(status.group), there.saturating_sub(status.voters.len() / 2 + 1))
     });

@@ -21,7 +21,9 @@ async fn compare(clocks: &Clocks, router: &Router) {
         let (asked_at, asked) = (Instant::now(), clocks.shown());
         let asking = router.release_of(NodeId(*id), &entry.peer_address);
         // Nobody waits for one that is silent: the others are to be heard every second.
-        let told = tokio::time::timeout(PATIENCE, asking).await.ok()?.ok()?;
+        let told = tokio::time::timeout(PATIENCE, asking).await.ok().and_then(Result::ok);
+        clocks.note_asked(*id, told.is_some());
+        let told = told?;
         // Its clock was read somewhere on the way: in the middle, as far as anybody knows.
         let then = asked.saturating_add(nanoseconds(asked_at.elapsed()) / 2);
         let ahead_ns = i64::try_from(i128::from(told.clock) - i128::from(then)).unwrap_or(i64::MAX);

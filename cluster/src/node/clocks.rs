@@ -21,6 +21,8 @@ use tokio::time::Instant;
 
 /// An older one says nothing.
 const FRESH_FOR: Duration = Duration::from_secs(5);
+/// A peer that does not answer so many comparisons in a row is silent; a busy one may be late for some.
+const MISSED_MAX: u32 = 5;
 /// Clocks that are set by the network differ by some milliseconds; this far apart, one of them is not.
 pub(super) const FAR_NS: i64 = 1_000_000_000;
 
@@ -39,6 +41,8 @@ pub(super) struct Seen {
 pub(crate) struct Clocks {
     machine: Arc<dyn ProposalClock>,
     seen: Arc<Mutex<BTreeMap<u64, Seen>>>,
+    /// How often in a row each peer has not answered.
+    missed: Arc<Mutex<BTreeMap<u64, u32>>>,
     /// When the machine's clock was last compared, and what it showed.
     compared: Arc<Mutex<(Instant, u64)>>,
     log_time: LogTime,
@@ -73,8 +77,8 @@ impl ProposalClock for Clocks {
 impl Clocks {
     pub(crate) fn new(machine: Arc<dyn ProposalClock>) -> Self {
         let compared = (Instant::now(), machine.now());
-        let (seen, log_time) = Default::default();
-        Self { machine, seen, compared: Arc::new(Mutex::new(compared)), log_time }
+        let (seen, missed, log_time) = Default::default();
+        Self { machine, seen, missed, compared: Arc::new(Mutex::new(compared)), log_time }
     }
 
     /// The latest log time that this node knows.
@@ -127,6 +131,18 @@ impl Clocks {
         let mut seen = lock(&self.seen);
         seen.retain(|node, _| is_member(*node));
         seen.extend(heard);
+    }
+
+    /// A peer was asked for its time.
+    pub(super) fn note_asked(&self, node: u64, has_answered: bool) {
+        let mut missed = lock(&self.missed);
+        let missed = missed.entry(node).or_default();
+        *missed = if has_answered { 0 } else { missed.saturating_add(1) };
+    }
+
+    /// Whether a peer has not answered for some seconds. A line on which all is dropped breaks no connection, and shows only here.
+    pub(crate) fn is_silent(&self, node: u64) -> bool {
+        lock(&self.missed).get(&node).is_some_and(|missed| *missed >= MISSED_MAX)
     }
 
     /// Believes what the machine's clock shows.

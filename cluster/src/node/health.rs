@@ -12,6 +12,7 @@ use crate::node::NodeContext;
 use crate::node::log_archive::{ArchiveStatus, Archiver};
 use crate::shard::kind;
 use bytes::Bytes;
+use fen_api::standing::has_stopped;
 use fen_api::wire;
 use fen_net::Credentials;
 use fen_raft::GroupId;
@@ -114,13 +115,18 @@ impl NodeContext {
                 .router
                 .refusals()
                 .into_iter()
-                // A node of another cluster may have been asked whether it joins. One that has lost its disk knows no nodes.
-                .filter(|(node, _)| !is_founded || self.router.directory().nodes.contains_key(node))
+                // A node of another cluster may have been asked whether it joins. One that has lost its disk knows no nodes,
+                // or has been founded anew.
+                .filter(|(node, reason)| {
+                    !is_founded
+                        || self.router.directory().nodes.contains_key(node)
+                        || *reason == fen_net::another_folder(self.node)
+                })
                 .map(|(node, reason)| format!("node {node} refuses it: {reason}"))
                 .chain(
                     self.stopped()
                         .into_iter()
-                        .map(|(group, reason)| format!("{} has stopped there: {reason}", name_of(group))),
+                        .map(|(group, reason)| format!("{}: {reason}", has_stopped(group))),
                 )
                 .collect(),
             memory_bytes: memory_bytes(),
@@ -135,7 +141,9 @@ impl NodeContext {
     pub(crate) fn not_founded(&self) -> String {
         match self.router.refusals().into_iter().next() {
             Some((peer, reason)) => format!("node {peer} refuses this node: {reason}"),
-            None => "the cluster has not been founded yet: fen cluster init".to_owned(),
+            None => "this node knows of no cluster. If it was a member, its folder is lost or not mounted: start its peers, they say what to \
+                     do. Only a cluster that has never run is founded: fen cluster init"
+                .to_owned(),
         }
     }
 

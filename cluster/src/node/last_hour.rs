@@ -92,6 +92,17 @@ struct WorkDone {
     records: HashMap<GroupId, u64>,
     /// Entries that its groups have applied.
     entries: u64,
+    processor_ms: u64,
+}
+
+/// Processor time of the process so far; nought where the system does not say.
+fn processor_ms() -> u64 {
+    /// Linux counts in hundredths of a second for programs, whatever its own clock does.
+    const TICK_MS: u64 = 10;
+    let text = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    // Behind the program's name, the time in the program and that in the kernel are fields 12 and 13.
+    let fields = text.rsplit(')').next().unwrap_or_default().split_whitespace();
+    fields.skip(11).take(2).filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>() * TICK_MS
 }
 
 /// Takes a sample every few seconds until the node stops.
@@ -113,6 +124,7 @@ pub(crate) async fn sample(office: Arc<NodeContext>) {
 async fn look(office: &NodeContext) -> WorkDone {
     let mut done = WorkDone {
         entries: office.status().groups.iter().map(|group| group.applied_index).sum(),
+        processor_ms: processor_ms(),
         ..WorkDone::default()
     };
     for proposer in office.router.proposers() {
@@ -146,5 +158,6 @@ fn sample_of(office: &NodeContext, before: &WorkDone, done: &WorkDone, lasts: Du
         lag_entries: lags.map(|lag| lag.entries).max().unwrap_or(0),
         memory_bytes: super::health::memory_bytes(),
         disk_free_bytes: office.disk().map_or(0, |(free, _)| free),
+        processor_ms: done.processor_ms.saturating_sub(before.processor_ms),
     }
 }

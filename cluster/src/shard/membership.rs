@@ -60,6 +60,7 @@ pub(crate) fn status_message(id: GroupId, status: &GroupStatus) -> wire::GroupSt
                 node: node.0,
                 entries: *entries,
                 is_unheard: status.unheard.contains(node),
+                is_silent: false,
             })
             .collect(),
         wanted: Vec::new(),
@@ -164,7 +165,7 @@ mod tests {
                 MembershipStep::Dismiss(nodes) => now.learners.retain(|node| !nodes.contains(node)),
                 MembershipStep::Invite(node) => {
                     now.learners.push(node);
-                    now.lags.push(wire::Lag { node, entries: 1, is_unheard: true });
+                    now.lags.push(wire::Lag { node, entries: 1, is_unheard: true, is_silent: false });
                 }
                 MembershipStep::Wait { node, .. } => {
                     let lag = now.lags.iter_mut().find(|lag| lag.node == node).unwrap();
@@ -206,7 +207,7 @@ mod tests {
         // Stopped half-way, it goes on from there: 4 is invited already, then voted in already.
         let mut half = group(1, &[1, 2, 3]);
         half.learners = vec![4];
-        half.lags = vec![wire::Lag { node: 4, entries: 5, is_unheard: false }];
+        half.lags = vec![wire::Lag { node: 4, entries: 5, is_unheard: false, is_silent: false }];
         assert_eq!(walk(half, &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
         assert_eq!(walk(group(4, &[1, 2, 3, 4]), &[2, 3, 4]), [vec![2, 3, 4]]);
     }

@@ -7,11 +7,11 @@ use crate::faults::{open, open_existing};
 use crate::print;
 use crate::reach::Reach;
 use clap::Args;
-use fen_api::Network;
+use fen_api::{ClientOptions, Network};
 use fen_connection::Connection;
 use fen_export::Address;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 /// How long an answer of a cluster may take: some look at every account or loan.
@@ -35,8 +35,21 @@ pub(crate) enum BooksLocation<'a> {
 
 /// A cluster's books, whose answers may take so long.
 pub(crate) fn cluster_within(reach: &Reach, patience: Duration) -> Result<Network, Failure> {
-    let options = reach.patient_options(patience)?;
-    Network::reach(1, || reach.connect(options.clone())).map_err(crate::reach::failure)
+    network(reach, &reach.patient_options(patience)?)
+}
+
+fn network(reach: &Reach, options: &ClientOptions) -> Result<Network, Failure> {
+    let connect = || reach.connect(options.clone()).map(|client| client.telling_age(say_age));
+    Network::reach(1, connect).map_err(crate::reach::failure)
+}
+
+/// Nobody is to take what a standby says for the present.
+fn say_age(age: Duration) {
+    static SAID: Once = Once::new();
+    let seconds = age.as_millis().div_ceil(1_000);
+    SAID.call_once(|| {
+        eprintln!("fen: {}", translate!("this site is a standby: its books are those of {} s ago", seconds));
+    });
 }
 
 /// A cluster's books, reached for questions that may take their time.
@@ -46,8 +59,7 @@ pub(crate) fn cluster(reach: &Reach) -> Result<Network, Failure> {
 
 /// A cluster's books for long work of many commands, which goes on while leaders change.
 pub(crate) fn cluster_for_long_work(reach: &Reach) -> Result<Network, Failure> {
-    let options = reach.options_for_long_work()?;
-    Network::reach(1, || reach.connect(options.clone())).map_err(crate::reach::failure)
+    network(reach, &reach.options_for_long_work()?)
 }
 
 /// For commands that may do without, once books are named.

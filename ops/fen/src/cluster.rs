@@ -16,9 +16,9 @@ mod watch;
 
 use crate::exit::{Exit, Failure, say};
 use crate::print::plural;
-use crate::reach::{Reach, failure, wait};
+use crate::reach::{FIRST_ANSWER, Reach, failure, wait};
 use clap::{Args, Subcommand};
-use fen_api::{Client, ClientOptions, wire};
+use fen_api::{Client, ClientFault, ClientOptions, wire};
 use fen_cluster::Config;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -327,14 +327,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             watch::carry_out(&add.watch.reach, add.watch.detach, json, &text, change)?;
         }
         Command::TransferLeader(transfer) => {
-            let leads = wait(async {
-                let client = transfer.reach.client()?;
-                let groups = client.status().await.map_err(failure)?.groups;
-                let leads =
-                    |group: &wire::GroupStatus| (group.group, group.leader) == (transfer.group, transfer.to);
-                client.transfer_leader(transfer.group, transfer.to).await.map_err(failure)?;
-                Ok(groups.iter().any(leads))
-            })?;
+            let leads = wait(transfer_leader(&transfer.reach, transfer.group, transfer.to))?;
             if leads && !json {
                 say(&format!("node {} leads it already: nothing to do\n", transfer.to))?;
             }
@@ -356,6 +349,21 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
+/// Has a node lead a group; says whether it did so before.
+async fn transfer_leader(reach: &Reach, group: u32, to: u64) -> Result<bool, Failure> {
+    let client = reach.client()?;
+    let status = client.status().await.map_err(failure)?;
+    // A leader takes nothing in while it hands over, also to one who never takes it.
+    if let Some(node) = status.nodes.iter().find(|node| node.id == to)
+        && let Ok(health) = reach.hasty_client(&node.client_address).map_err(failure)?.health().await
+        && let Some(reason) = fen_api::standing::stop_of(&health, group)
+    {
+        return Err(Failure::refused(format!("node {to} cannot lead: {reason}")));
+    }
+    client.transfer_leader(group, to).await.map_err(failure)?;
+    Ok(status.groups.iter().any(|told| (told.group, told.leader) == (group, to)))
+}
+
 /// Founds a cluster of nodes that are running with these configurations.
 async fn found(
     configs: &[Config],
@@ -372,6 +380,11 @@ async fn found(
     let mut addresses: Vec<String> =
         nodes.iter().take(1).map(|node| node.client_address.clone()).chain(listens).collect();
     addresses.dedup();
+    let first_look =
+        Client::new(&addresses, options.clone()).map_err(failure)?.reaching_somebody_within(FIRST_ANSWER);
+    if let Err(fault @ ClientFault::Unreachable { .. }) = first_look.status().await {
+        eprintln!("fen: {fault}. It may still be starting: waiting {} s more", options.patience.as_secs());
+    }
     let client = Client::new(&addresses, options).map_err(failure)?;
     client.init_with_replicas(nodes, shards, replicas).await.map_err(failure)
 }

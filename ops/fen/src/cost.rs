@@ -193,6 +193,16 @@ fn at_scale(scales: &[BankScale]) -> String {
     format!("\nAs the bank grows\n{}", print::table(&columns, rows))
 }
 
+/// So many days, and the last of them.
+fn lasting(days: f64) -> [String; 2] {
+    const CENTURY_DAYS: f64 = 36_525.0;
+    let time = jiff::SignedDuration::try_from_secs_f64(days * 86_400.0).ok().filter(|_| days < CENTURY_DAYS);
+    match time.and_then(|time| jiff::Zoned::now().checked_add(time).ok()) {
+        Some(end) => [format!("{:.0}", days.floor()), end.date().to_string()],
+        None => ["over 100 years".to_owned(), String::new()],
+    }
+}
+
 /// What payments of a day ask for, and how long the nodes' own disks last.
 fn room_to_plan(rooms: &[Room]) -> String {
     let columns = [
@@ -201,7 +211,8 @@ fn room_to_plan(rooms: &[Room]) -> String {
         Column::Figure("memory GiB"),
         Column::Figure("disk GB a day"),
         Column::Figure("nodes"),
-        Column::Figure("their disks are full after days"),
+        Column::Figure("their disks last days"),
+        Column::Text("from today until"),
     ];
     let rows = rooms.iter().map(|room| {
         let figures = [
@@ -210,9 +221,8 @@ fn room_to_plan(rooms: &[Room]) -> String {
             room.memory_gibibytes,
             room.disk_gigabytes_per_day,
             room.nodes,
-            room.disk_days,
         ];
-        figures.map(short).to_vec()
+        figures.map(short).into_iter().chain(lasting(room.disk_days)).collect()
     });
     format!("\nRoom to plan, all replicas\n{}", print::table(&columns, rows))
 }

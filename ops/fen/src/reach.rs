@@ -55,7 +55,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 const HASTE: Duration = Duration::from_secs(2);
 
 /// How long a command tries to reach anybody at all.
-const FIRST_ANSWER: Duration = Duration::from_millis(3_500);
+pub(crate) const FIRST_ANSWER: Duration = Duration::from_millis(3_500);
 
 /// How long work of many commands waits for one of them, and how long for one node.
 const STEADY_PATIENCE: Duration = Duration::from_mins(1);

@@ -44,7 +44,7 @@ The configuration file:
   election_ms_min = 60
   election_ms_max = 130
 
-SIGTERM and SIGINT shut the node down cleanly: first others lead what it leads. SIGHUP reads certificates and [clients] again. After a crash or kill it recovers by itself.")]
+SIGTERM and SIGINT shut the node down cleanly: first others lead what it leads. SIGHUP reads certificates and the limits in [clients] again. After a crash or kill it recovers by itself.")]
 pub(crate) struct Arguments {
     /// The node's configuration file.
     #[arg(long, value_name = "FILE")]
@@ -89,6 +89,9 @@ fn warn_of_readers(data: &Path) {
 }
 
 async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Result<Exit, Failure> {
+    let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
+    // Unheard, it would end a node that is still reading its books.
+    let mut hung_up = listen(SignalKind::hangup())?;
     warn_of_readers(&config.data);
     let words = format!("node {} of cluster {}", config.node, config.cluster);
     let addresses = format!("peers {}, clients {}", config.peer_address, config.client_address);
@@ -101,9 +104,9 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
             failure.help("is another node running on this folder or these addresses?")
         }
     })?;
+    node.starts_again_from(file.clone());
     say(&format!("{words} is up: {addresses}\n"))?;
     tracing::info!(release = env!("CARGO_PKG_VERSION"), "{words} has started: {addresses}");
-    let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
     let (mut terminated, mut interrupted) =
         (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     let parent = async {
@@ -113,7 +116,6 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
             std::future::pending::<()>().await;
         }
     };
-    let mut hung_up = listen(SignalKind::hangup())?;
     let reloading = async {
         while hung_up.recv().await.is_some() {
             reload(&node, &file);

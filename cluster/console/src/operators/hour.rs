@@ -89,41 +89,21 @@ fn draw((title, show): (&str, Show), minutes: &[u64], series: &[Series]) -> Mark
     line(&Chart { title, labels: &labels, series, show: &show, has_table: false })
 }
 
-/// Whole days until the fullest disk is full, if it goes on as in the last hour; `None` where none of them fills.
-pub(super) fn disk_days(reports: &[(u64, NodeReport)]) -> Option<u64> {
-    let of_node = |(_, report): &(u64, NodeReport)| {
-        let (first, last) = (report.samples.first()?, report.samples.last()?);
-        let took = last.at_ms.checked_sub(first.at_ms).filter(|took| *took >= 10 * MINUTE_MS)?;
-        let filled = first.disk_free_bytes.checked_sub(last.disk_free_bytes).filter(|filled| *filled > 0)?;
-        let left = u128::from(last.disk_free_bytes) * u128::from(took) / u128::from(filled) / 86_400_000;
-        u64::try_from(left).ok()
-    };
-    reports.iter().filter_map(of_node).min()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn days_left_follow_from_the_last_hour() {
-        let sample = |minute: u64, free| Sample {
+    fn rates_and_minutes_follow_from_the_samples() {
+        let sample = |minute| Sample {
             at_ms: minute * MINUTE_MS,
             lasts_ms: 10_000,
             transfers: 500,
-            disk_free_bytes: free,
             ..Sample::default()
         };
-        // A gigabyte an hour of 240: ten days.
-        let filling = NodeReport {
-            samples: vec![sample(0, 241_000_000_000), sample(60, 240_000_000_000)],
-            ..NodeReport::default()
-        };
-        assert_eq!(disk_days(&[(1, filling.clone())]), Some(10));
-        let new = NodeReport { samples: vec![sample(0, 9), sample(1, 1)], ..NodeReport::default() };
-        assert_eq!(disk_days(&[(1, new)]), None, "a minute says nothing");
-        assert_eq!(rate(&filling.samples, |sample| sample.transfers), 500);
+        let report = NodeReport { samples: vec![sample(0), sample(60)], ..NodeReport::default() };
+        assert_eq!(rate(&report.samples, |sample| sample.transfers), 500);
         assert_eq!([0, 3, 30, 98, 104, 12_345].map(tenths), ["0", "0.3", "3", "9.8", "10", "1,234"]);
-        assert_eq!((minutes(&[(1, filling)]).len(), label(14 * 60 + 5)), (60, "14:05".to_owned()));
+        assert_eq!((minutes(&[(1, report)]).len(), label(14 * 60 + 5)), (60, "14:05".to_owned()));
     }
 }

@@ -1,6 +1,6 @@
 //! Nodes and shards: who is there, who leads, who lacks what, how the last hour was; and what operators change.
 
-use super::hour;
+use super::{hour, room};
 use crate::layout::{self, TableColumn, Tone, choice, field, form, message};
 use crate::session::Session;
 use crate::words::Operators;
@@ -27,6 +27,7 @@ pub(super) async fn page(session: Session) -> Markup {
                 (nodes(words, &told.standing))
                 h2 { (words.shards) }
                 (shards(words, &told.standing))
+                (room::table(words, &told.reports))
             }
             @if session.may(Permission::RunNodes) { (changes(&session, words, &told.standing)) }
             div #hour.charts data-live { (history(words, &told)) }

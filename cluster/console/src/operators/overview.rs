@@ -1,6 +1,7 @@
 //! One page that tells how the cluster stands: whether money moves, and what to do first where something is wrong.
 
 use super::hour;
+use super::room::DiskGrowth;
 use crate::fault::Fault;
 use crate::layout::{self, Tone, figures, message};
 use crate::session::Session;
@@ -53,7 +54,12 @@ fn latency_us(samples: &[fen_api::report::Sample]) -> u64 {
 /// Days until a disk is full, where that is soon.
 fn disk_soon(told: &ClusterReport) -> Option<u64> {
     const SOON: u64 = 14;
-    hour::disk_days(&told.reports).filter(|days| *days < SOON)
+    disk_days(told).filter(|days| *days < SOON)
+}
+
+/// Days until the first disk is full, where that is within a year.
+fn disk_days(told: &ClusterReport) -> Option<u64> {
+    told.reports.iter().filter_map(|(_, report)| DiskGrowth::of(report)?.days_left()).min()
 }
 
 /// What is wrong, the worst first, each with what to do about it.
@@ -103,7 +109,7 @@ fn now<'a>(words: &'a Operators, told: &ClusterReport) -> Vec<(&'a str, Markup)>
     let healths = &standing.healths;
     let a_second: u64 = latest(&told.reports).map(|sample| transfers(&[*sample])).sum();
     let p99 = latest(&told.reports).map(|sample| sample.latency_p99_us).max().filter(|us| *us > 0);
-    let disk = hour::disk_days(&told.reports);
+    let is_disk_known = told.reports.iter().any(|(_, report)| DiskGrowth::of(report).is_some());
     let certificate = healths.iter().filter_map(|health| health.certificate_days).min();
     let ahead = || healths.iter().map(|health| health.clock_ahead_ms);
     let apart = ahead().max().unwrap_or(0) - ahead().min().unwrap_or(0);
@@ -119,12 +125,11 @@ fn now<'a>(words: &'a Operators, told: &ClusterReport) -> Vec<(&'a str, Markup)>
         (words.p99, html! { @match p99 { Some(us) => { (milliseconds(us)) " ms" }, None => "–" } }),
         (
             words.disk,
-            html! { @match disk {
+            html! { @match disk_days(told) {
                 Some(days) if disk_soon(told).is_some() => span.bad-word { (days) },
-                Some(days) if days < 366 => (days),
-                Some(_) => (words.disk_long),
-                None if latest(&told.reports).count() == 0 => (words.unknown),
-                None => (words.disk_long),
+                Some(days) => (days),
+                None if is_disk_known => (words.disk_long),
+                None => (words.unknown),
             } },
         ),
         (words.certificates, html! { @match certificate { Some(days) => (days), None => "–" } }),

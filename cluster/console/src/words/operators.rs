@@ -13,7 +13,7 @@ words! {
         disk_is_filling: "Payments go through, but a disk is full soon if it fills as in the last hour: make room, or move its shards to another node.",
         to_look_at: "What to do first",
         under_way: "Under way",
-        not_founded: "The cluster has not been founded yet: fen cluster init.",
+        not_founded: "This node knows of no cluster: fen cluster status says whether it is to be founded, or replaced.",
         open: "Access is open: everybody who is let in may do everything. fen access grant begins to change that.",
         watched: "Access is watched: what is not granted is logged, and done. fen access close puts grants in force.",
         upgrade: "Put it in force",
@@ -62,6 +62,12 @@ words! {
         entries: "Log entries",
         slots: "Slots of 4096",
         stopped: "cannot commit",
+
+        room: "Room to plan",
+        room_how: "If it goes on as in the last hour, with {} transfers a day. For other numbers: fen cost --payments-per-day.",
+        processors: "Processors in use",
+        disk_per_day: "Disk a day",
+        disk_full_on: "Disk is full on",
 
         memory_hour: "Memory in the last hour, MiB (UTC)",
         entries_hour: "Log entries applied per second in the last hour (UTC)",

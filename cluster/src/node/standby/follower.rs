@@ -57,6 +57,8 @@ pub(crate) struct Follower {
     moved_at: Instant,
     /// Since when it takes over, as this node knows, and whether the other site is shut out.
     taking_over: Option<(Instant, bool)>,
+    /// Why it has given up shutting the other site out.
+    fence_fault: String,
 }
 
 /// What all groups have up to a moment.
@@ -74,6 +76,7 @@ impl Follower {
             logs: SourceLogs::new(),
             moved_at: Instant::now(),
             taking_over: None,
+            fence_fault: String::new(),
         }
     }
 
@@ -173,12 +176,13 @@ impl Follower {
             Ok(known) if known.site != own.site => {
                 return Err(format!("site {} has taken over already: this one stays as it is", known.site));
             }
-            Ok(_own) => self.taking_over = Some((since, true)),
+            Ok(_own) => self.fence_fault.clear(),
             Err(fault) => {
                 tracing::error!(%fault, "the other site cannot be shut out by its archive: fen cluster fence, there");
-                self.taking_over = Some((since, true));
+                self.fence_fault = fault;
             }
         }
+        self.taking_over = Some((since, true));
         Ok(())
     }
 
@@ -321,7 +325,8 @@ impl Follower {
         let end = || FollowedEntries { entries: Vec::new(), is_end: true };
         try_join_all(directory.shards.iter().map(|shard| self.tell(shard.group, end()))).await?;
         let feeds = places.iter().map(|(group, (_, feed))| format!("{group}:{feed}"));
-        self.change(SiteChange::TakenOver { feed: feeds.collect::<Vec<_>>().join(",") }).await?;
+        let (feed, fence_fault) = (feeds.collect::<Vec<_>>().join(","), self.fence_fault.clone());
+        self.change(SiteChange::TakenOver { feed, fence_fault }).await?;
         tracing::warn!(site = standby.site, "this site has taken over");
         Ok(())
     }

@@ -30,6 +30,6 @@ impl NodeContext {
 
 /// Where this site has taken another one's place.
 pub(crate) fn takeover_status(takeover: &Takeover, term: u64) -> wire::TakeoverStatus {
-    let Takeover { site, cluster, at, feed } = takeover.clone();
-    wire::TakeoverStatus { site, cluster, at, feed, term }
+    let Takeover { site, cluster, at, feed, fence_fault } = takeover.clone();
+    wire::TakeoverStatus { site, cluster, at, feed, term, fence_fault }
 }

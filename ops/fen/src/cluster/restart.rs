@@ -28,9 +28,10 @@ fn in_the_way(standing: &Standing) -> Option<String> {
         return Some(reason.clone());
     }
     let lags = standing.groups.iter().flat_map(|group| group.lags.iter().map(move |lag| (group, lag)));
-    let mut behind = lags.filter(|(_, lag)| lag.is_unheard || lag.entries > CAUGHT_UP);
+    let mut behind = lags.filter(|(_, lag)| lag.is_unheard || lag.is_silent || lag.entries > CAUGHT_UP);
     let (group, lag) = behind.next()?;
-    Some(format!("{}: node {} has yet to catch up", fen_api::troubles::name(group.group), lag.node))
+    let state = if lag.is_silent { "does not answer its leader" } else { "has yet to catch up" };
+    Some(format!("{}: node {} {state}", fen_api::troubles::name(group.group), lag.node))
 }
 
 /// Waits until nothing is in the way.

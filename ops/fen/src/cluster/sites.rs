@@ -202,9 +202,17 @@ pub(super) fn promote(asked: &Promote, json: bool) -> Result<(), Failure> {
         })
     })?;
     let at = Moment::written(takeover.at);
+    if !takeover.fence_fault.is_empty() {
+        eprintln!(
+            "fen: THE OTHER SITE IS NOT SHUT OUT: no fence could be put into its log archive: {}\n  \
+             help: keep customers away from it, and as soon as it runs: fen cluster fence --endpoint FIRST --successor THIS",
+            takeover.fence_fault
+        );
+    }
     say(&if json {
-        let wire::TakeoverStatus { site, cluster, feed, term, .. } = takeover;
-        format!("{}\n", json!({"site": site, "cluster": cluster, "at": at, "feed": feed, "term": term}))
+        let wire::TakeoverStatus { site, cluster, feed, term, fence_fault, .. } = takeover;
+        let told = json!({"site": site, "cluster": cluster, "at": at, "feed": feed, "term": term, "fenced": fence_fault.is_empty()});
+        format!("{told}\n")
     } else {
         format!(
             "site {} has taken over all that cluster {} had done by {at}, and serves customers\n",

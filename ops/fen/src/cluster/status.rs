@@ -107,7 +107,11 @@ pub(super) fn text(standing: &Standing) -> String {
     let mut text = format!("cluster {}, seen from node {}", standing.reply.cluster_id, standing.reply.node);
     let troubles = standing.troubles();
     if standing.reply.nodes.is_empty() && troubles.is_empty() {
-        text.push_str(": not founded yet: fen cluster init\n");
+        text.push_str(
+            ": this node knows of no cluster\n  \
+             if it was a member, its folder is lost or not mounted: start its peers and ask them, and found nothing\n  \
+             if the cluster has never run, it is not founded yet: fen cluster init\n",
+        );
         return text;
     }
     let mut line = |words: std::fmt::Arguments<'_>| {

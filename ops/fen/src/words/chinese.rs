@@ -134,6 +134,7 @@ const COMMON: Translations = &[
     ("give the text that the page before printed", "请填写上一页末尾给出的文字"),
     ("standard output cannot be written: {}", "无法写入标准输出：{}"),
     ("name the folder that holds authority.pem, client.pem and client.key", "请指定存放 authority.pem、client.pem 和 client.key 的文件夹"),
+    ("this site is a standby: its books are those of {} s ago", "本站点是备用站点：账目是 {} 秒前的"),
     ("no thread can be started: {}", "无法启动线程：{}"),
     ("make room on the disk that `fen cluster status` names; nothing was done, and may be sent again", "请在 `fen cluster status` 指出的磁盘上腾出空间；没有执行任何操作，可以重新发送"),
     ("is the cluster running, is the address its address for clients, are the certificates its own?", "请检查：集群是否在运行，地址是否为客户端地址，证书是否属于该集群"),
