@@ -176,6 +176,9 @@ async fn a_damaged_backup_is_named_and_mended_by_the_next() {
         fault.contains("is damaged") && fault.contains(page.file_name().unwrap().to_str().unwrap()),
         "{fault}"
     );
+    std::fs::remove_file(&page).unwrap();
+    let fault = restore(folder.path(), &mut configs).unwrap_err().to_string();
+    assert!(fault.starts_with(page.to_str().unwrap()), "what is gone is named, too: {fault}");
     let refused = fen_cluster::Node::start(configs[0].clone()).await.err().unwrap().to_string();
     assert!(refused.contains("half a restored backup"), "{refused}");
     let (_, progress) = backup::take(&test_cluster.client, folder.path(), true, &unheard).await.unwrap();

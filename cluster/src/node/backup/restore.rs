@@ -234,8 +234,14 @@ impl Work<'_> {
             let members = self.members(&shard.holders);
             let base = folder_of(*group);
             self.shard(&disk, (*group, base.as_path()), contents, &members).map_err(|fault| match fault {
-                BackupFault::File { source, .. } => at(&data.join(&base))(source),
-                BackupFault::Damaged(_) | BackupFault::Refused(_) | BackupFault::Client(_) => fault,
+                BackupFault::File { path, source } if Path::new(&path) == base => {
+                    at(&data.join(&base))(source)
+                }
+                // Also a file of the backup, which is named already.
+                BackupFault::File { .. }
+                | BackupFault::Damaged(_)
+                | BackupFault::Refused(_)
+                | BackupFault::Client(_) => fault,
             })?;
         }
         let all: Vec<u64> = self.configs.iter().map(|config| config.node).collect();
