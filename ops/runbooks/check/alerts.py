@@ -372,6 +372,8 @@ def a_standby_has_no_archive(bank: Bank, page: Page) -> Iterator[None]:
     about = f'site = "north"\nbackup = "backup"\narchive = "{copy}/fen"\nnodes = ["bank/node-9/node.toml"]\n'
     (bank.folder / "north.toml").write_text(about)
     machine = Machine(bank.folder, "node-9", "127.0.1.1", north)
+    # Troubles before this one have left gaps in the archive.
+    must(f"fen cluster backup backup {bank.reach}", bank.folder)
     must("fen cluster follow north.toml", bank.folder)
     machine.start()
     bank.watch("127.0.1.1:7201")

@@ -39,6 +39,8 @@ const PIECE_BYTES: usize = 512 << 10;
 const CHANGES_BYTES: usize = 256 << 10;
 /// After so long without anything new the other site has nothing more to tell.
 const STILL: Duration = Duration::from_secs(3);
+/// So long a file that is missing may be on its way.
+const HOLE_PATIENCE: Duration = Duration::from_secs(30);
 /// After so long the standby takes over with what it has.
 const PATIENCE_MAX: Duration = Duration::from_secs(30);
 
@@ -243,6 +245,16 @@ impl Follower {
             return Err(
                 "the other site has added a shard: follow it anew, from a backup taken after that (fen cluster follow)".to_owned()
             );
+        }
+        let missing = self.logs.iter().find_map(|(group, log)| Some((*group, log.missing()?)));
+        if let Some((group, entry)) =
+            missing.filter(|_| parts.is_empty() && self.moved_at.elapsed() > HOLE_PATIENCE)
+        {
+            return Err(format!(
+                "entry {entry} of {} is missing in the archive, and later ones are there. Unless its copy is late, the other site's \
+                 archive has a gap: follow it anew, from a backup taken after that (fen cluster follow)",
+                fen_api::standing::name(group)
+            ));
         }
         Ok((!parts.is_empty()).then_some(Round { until, parts }))
     }

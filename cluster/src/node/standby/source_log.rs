@@ -25,12 +25,22 @@ pub(super) struct SourceLog {
     latest: u64,
     /// Up to here nothing is missing.
     known: u64,
+    /// Whether the archive tells of later entries than it has without a hole.
+    has_hole: bool,
 }
 
 impl SourceLog {
     /// Behind an entry, up to which all logs have reached this log time.
     pub(super) fn behind(owner: Owner, last: u64, reached: u64) -> Self {
-        Self { owner, waiting: VecDeque::new(), waiting_bytes: 0, next: last + 1, latest: reached, known: 0 }
+        Self {
+            owner,
+            waiting: VecDeque::new(),
+            waiting_bytes: 0,
+            next: last + 1,
+            latest: reached,
+            known: 0,
+            has_hole: false,
+        }
     }
 
     /// The last entry that was given out.
@@ -41,6 +51,11 @@ impl SourceLog {
     /// The log time before which every entry is known.
     pub(super) fn known(&self) -> u64 {
         self.known
+    }
+
+    /// The entry that was missing when it was read last, though the other site had archived later ones.
+    pub(super) fn missing(&self) -> Option<u64> {
+        self.has_hole.then_some(self.next)
     }
 
     fn group(&self) -> GroupId {
@@ -66,6 +81,8 @@ impl SourceLog {
                 }
             }
         }
+        self.has_hole = self.waiting_bytes < AHEAD_BYTES_MAX
+            && reached.as_ref().is_some_and(|reached| reached.next > self.next);
         if let Some(reached) = reached.filter(|reached| reached.next <= self.next) {
             self.known = self.known.max(reached.time);
         }
@@ -155,9 +172,10 @@ mod tests {
         assert_eq!((indexes(&log.take(44)), indexes(&log.take(45))), (vec![], vec![6, 7]));
         Reached { next: 12, time: 80 }.write(&disk, OWNER, 1).unwrap();
         log.read_on(&disk).unwrap();
-        assert_eq!(log.known(), 50, "entries 9 to 11 have not come");
+        assert_eq!((log.known(), log.missing()), (50, Some(9)), "entries 9 to 11 have not come");
         keep(&disk, 9, &[60, 70, 75]);
         log.read_on(&disk).unwrap();
         assert_eq!((log.known(), indexes(&log.take(89)), log.given_out()), (90, vec![8, 9, 10, 11], 11));
+        assert_eq!(log.missing(), None);
     }
 }
