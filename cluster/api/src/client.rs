@@ -4,6 +4,7 @@
 //! time, with the first one's stamp. So a caller of [`Client::create_transfers`] treats `exists` as done.
 
 use crate::fault::ClientFault;
+use crate::nodes::Nodes;
 use crate::records::{self, PackedResult};
 use crate::refusal::{refusal, wants_certificates};
 use crate::security::ClientSecurity;
@@ -18,13 +19,12 @@ use fen_book::{
     OpenPending, Outcome, Transfer, TransferId,
 };
 use futures_util::future::{BoxFuture, join_all};
-use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::codegen::http::HeaderValue;
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
+use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 /// How long a call may take that adds up or copies whole books: a node gives up after a minute.
@@ -33,15 +33,7 @@ const LONG_PATIENCE: Duration = Duration::from_mins(3);
 /// Members read all of their history, some hundred million transfers in some minutes, however often they are asked meanwhile.
 const VERIFY_PATIENCE: Duration = Duration::from_hours(2);
 const BACK_OFF_FIRST: Duration = Duration::from_millis(5);
-/// A node that cannot be reached within this is given up.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
-/// A node with calls under way is pinged so often, and given up when it does not answer that in time: one that has
-/// stopped is told from one that has much to do.
-const PING_EVERY: Duration = Duration::from_secs(1);
-const PONG_PATIENCE: Duration = Duration::from_secs(2);
 const BACK_OFF_LONGEST: Duration = Duration::from_millis(200);
-const STREAM_WINDOW_BYTES: u32 = 4 << 20;
-const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 
 /// A call of a service, which is made again until somebody answers.
 macro_rules! call {
@@ -100,15 +92,6 @@ struct Shared {
     hears_age: Option<fn(Duration)>,
 }
 
-/// Whom to ask.
-struct Nodes {
-    addresses: Vec<String>,
-    channels: Vec<Channel>,
-    preferred: usize,
-    /// Those that have said something since they were given up last.
-    known: BTreeSet<usize>,
-}
-
 impl Client {
     /// Knows these nodes (host and port each); connects when first asked.
     pub fn new(addresses: &[String], options: ClientOptions) -> Result<Self, ClientFault> {
@@ -124,16 +107,13 @@ impl Client {
         if addresses.is_empty() {
             return Err(ClientFault::Setup("no address of any node".to_owned()));
         }
-        let channels =
-            addresses.iter().map(|address| channel(address, &options)).collect::<Result<_, _>>()?;
-        let nodes = Nodes { addresses: addresses.to_vec(), channels, preferred: 0, known: BTreeSet::new() };
+        let nodes = Nodes::at(addresses, options.security.as_ref())?;
         Ok(Self::with(nodes, options, token, true))
     }
 
     /// Over one connection that is there already, to a node that passes on what another one leads.
     pub fn over(channel: Channel, options: ClientOptions) -> Self {
-        let (addresses, channels) = (vec!["this node".to_owned()], vec![channel]);
-        Self::with(Nodes { addresses, channels, preferred: 0, known: BTreeSet::new() }, options, None, false)
+        Self::with(Nodes::over(channel), options, None, false)
     }
 
     fn with(nodes: Nodes, options: ClientOptions, token: Option<Token>, follows_leader: bool) -> Self {
@@ -447,7 +427,7 @@ impl Client {
                 }
                 self.nodes(|nodes| nodes.note_known(index));
                 let other = Way { channel: self.nodes(|nodes| nodes.next_to(index)), ..way.clone() };
-                let has_other = self.nodes(|nodes| nodes.channels.len() > 1);
+                let has_other = self.nodes(|nodes| nodes.addresses().len() > 1);
                 tokio::select! {
                     answer = tokio::time::timeout(attempt.min(left), ask(way.clone())) => answer.ok(),
                     () = hangs(way.clone(), other), if has_other => None,
@@ -456,7 +436,7 @@ impl Client {
             let answer = tokio::select! {
                 biased;
                 answer = asking => answer,
-                () = self.shared.first_answer.is_missed(way.clone(), begun) => None,
+                () = self.shared.first_answer.is_missed(&way, begun) => None,
             };
             self.shared.first_answer.note(answer.as_ref());
             let last = match answer {
@@ -488,7 +468,7 @@ impl Client {
             };
             if Instant::now() + back_off >= deadline || self.shared.first_answer.is_late(begun) {
                 let last = self.refusal().await.unwrap_or(last);
-                let endpoints = self.nodes(|nodes| nodes.addresses.join(", "));
+                let endpoints = self.nodes(|nodes| nodes.addresses().join(", "));
                 let seconds = (begun.elapsed() + Duration::from_millis(500)).as_secs();
                 return Err(ClientFault::Unreachable { endpoints, seconds, last });
             }
@@ -502,7 +482,7 @@ impl Client {
         if !self.shared.follows_leader {
             return None;
         }
-        let address = self.nodes(|nodes| nodes.addresses.get(nodes.preferred).cloned())?;
+        let address = self.nodes(|nodes| nodes.preferred_address())?;
         match &self.shared.options.security {
             Some(security) => refusal(&address, security).await,
             None => wants_certificates(&address).await,
@@ -525,7 +505,7 @@ impl Client {
     fn heed_hint(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
         let leader = metadata.get(LEADER_KEY).filter(|_| self.shared.follows_leader);
         if let Some(leader) = leader.and_then(|value| value.to_str().ok()) {
-            self.nodes(|nodes| nodes.prefer(leader, &self.shared.options));
+            self.nodes(|nodes| nodes.prefer(leader, self.shared.options.security.as_ref()));
         }
         let pause = metadata.get(RETRY_KEY).and_then(|value| value.to_str().ok());
         pause.and_then(|pause| pause.parse().ok()).map(Duration::from_millis)
@@ -539,43 +519,6 @@ impl Carrier for Client {
 
     async fn carry(&self, transfers: &[Transfer]) -> Result<Vec<PackedResult>, ClientFault> {
         self.submit(wire::RecordKind::Transfers, records::pack_transfers(transfers)).await
-    }
-}
-
-impl Nodes {
-    fn choose(&mut self) -> (usize, Channel) {
-        (self.preferred, self.channels[self.preferred].clone())
-    }
-
-    fn next_to(&self, index: usize) -> Channel {
-        self.channels[(index + 1) % self.channels.len()].clone()
-    }
-
-    /// Whether a node is there as far as anybody knows; where no other one could be asked, it is taken for granted.
-    fn is_known(&self, index: usize) -> bool {
-        self.channels.len() < 2 || self.known.contains(&index)
-    }
-
-    fn note_known(&mut self, index: usize) {
-        self.known.insert(index);
-    }
-
-    /// The next one's turn, unless somebody else has already moved on.
-    fn give_up(&mut self, index: usize) {
-        self.known.remove(&index);
-        if self.preferred == index {
-            self.preferred = (index + 1) % self.channels.len();
-        }
-    }
-
-    fn prefer(&mut self, leader: &str, options: &ClientOptions) {
-        if let Some(index) = self.addresses.iter().position(|address| address == leader) {
-            self.preferred = index;
-        } else if let Ok(channel) = channel(leader, options) {
-            self.addresses.push(leader.to_owned());
-            self.channels.push(channel);
-            self.preferred = self.channels.len() - 1;
-        }
     }
 }
 
@@ -600,31 +543,6 @@ pub(crate) fn worth_asking_again(code: Code) -> bool {
         | Code::DataLoss
         | Code::Unauthenticated => false,
     }
-}
-
-fn channel(address: &str, options: &ClientOptions) -> Result<Channel, ClientFault> {
-    let setup = |error: &dyn std::fmt::Display| ClientFault::Setup(format!("{address}: {error}"));
-    let scheme = if options.security.is_some() { "https" } else { "http" };
-    let mut endpoint =
-        Endpoint::from_shared(format!("{scheme}://{address}")).map_err(|error| setup(&error))?;
-    if let Some(security) = &options.security {
-        let mut tls = ClientTlsConfig::new()
-            .ca_certificate(Certificate::from_pem(&security.authority))
-            .domain_name(&security.server_name);
-        // Who shows a token may do without.
-        if !security.certificate.is_empty() {
-            tls = tls.identity(Identity::from_pem(&security.certificate, &security.key));
-        }
-        endpoint = endpoint.tls_config(tls).map_err(|error| setup(&error))?;
-    }
-    Ok(endpoint
-        .connect_timeout(CONNECT_PATIENCE)
-        .http2_keep_alive_interval(PING_EVERY)
-        .keep_alive_timeout(PONG_PATIENCE)
-        .tcp_nodelay(true)
-        .initial_stream_window_size(STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .connect_lazy())
 }
 
 pub(crate) fn id_message(id: u128) -> wire::Uint128 {

@@ -18,6 +18,7 @@ pub mod fault;
 pub mod feed;
 mod forms;
 mod network;
+mod nodes;
 pub mod proofs;
 pub mod records;
 mod refusal;

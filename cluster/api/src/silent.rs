@@ -45,13 +45,13 @@ impl FirstAnswer {
     }
 
     /// Ends once a call that has begun then has reached nobody in time. A node that works on it is asked something else, which it answers.
-    pub(crate) async fn is_missed(&self, way: Way, begun: Instant) {
+    pub(crate) async fn is_missed(&self, way: &Way, begun: Instant) {
         let is_heard = || self.is_heard.load(Ordering::Relaxed);
         if let Some(patience) = self.patience.filter(|_| !is_heard()) {
             let end = (begun + patience).max(Instant::now() + LAST_ATTEMPT);
             let asking = async {
                 tokio::time::sleep(DOUBT_PATIENCE).await;
-                self.note(Some(&cluster(way).status(wire::StatusRequest {}).await));
+                self.note(Some(&cluster(way.clone()).status(wire::StatusRequest {}).await));
                 std::future::pending::<()>().await;
             };
             let _over = tokio::time::timeout_at(end, asking).await;

@@ -229,8 +229,14 @@ impl Folder {
         let hash = hash_of(bytes);
         let path = self.contents(&hash);
         let is_same: &IsSound<'_> = &|kept| kept == bytes;
-        let is_there = self.has(&path, bytes.len() as u64, (turn == Turn::All).then_some(is_same));
-        if !is_there || !self.read(&path).is_ok_and(|kept| is_same(&kept)) {
+        let size = bytes.len() as u64;
+        let is_kept = match turn {
+            Turn::All => self.has(&path, size, Some(is_same)),
+            Turn::OfDay(_) => {
+                self.has(&path, size, None) && self.read(&path).is_ok_and(|kept| is_same(&kept))
+            }
+        };
+        if !is_kept {
             self.write(&path, bytes)?;
         }
         Ok(hash)

@@ -12,7 +12,7 @@ use crate::node::NodeContext;
 use crate::node::log_archive::{ArchiveStatus, Archiver};
 use crate::shard::kind;
 use bytes::Bytes;
-use fen_api::standing::has_stopped;
+use fen_api::standing::{has_stopped, name};
 use fen_api::wire;
 use fen_net::Credentials;
 use fen_raft::GroupId;
@@ -231,11 +231,6 @@ pub(crate) fn memory_bytes() -> u64 {
     pages.unwrap_or(0).saturating_mul(PAGE_BYTES)
 }
 
-/// A group's name, for people.
-pub(crate) fn name_of(group: u32) -> String {
-    if group == 0 { "directory".to_owned() } else { format!("shard {group}") }
-}
-
 /// Why a node should get no traffic at the moment; nothing where it should.
 pub(crate) async fn not_ready(office: &NodeContext) -> Vec<String> {
     let mut reasons = Vec::new();
@@ -248,7 +243,7 @@ pub(crate) async fn not_ready(office: &NodeContext) -> Vec<String> {
     reasons.extend(office.router.fence().map(|fence| fence.words()));
     let health = office.health().await;
     let broken = health.groups.iter().filter(|group| !group.fault.is_empty());
-    reasons.extend(broken.map(|group| format!("{} cannot commit: {}", name_of(group.group), group.fault)));
+    reasons.extend(broken.map(|group| format!("{} cannot commit: {}", name(group.group), group.fault)));
     reasons.extend(health.refusals);
     reasons
 }

@@ -10,7 +10,7 @@ mod purpose;
 mod story;
 mod town;
 
-use crate::dev::{console_of, look_after};
+use crate::dev::{console_of, look_after, until_stopped};
 use crate::exit::{Exit, Failure, say};
 use crate::faults::{broken, open};
 use crate::print;
@@ -110,7 +110,7 @@ async fn keep(mut cluster: LocalCluster, folder: &Path, json: bool) -> Result<()
             folder.display()
         )
     })?;
-    look_after(&mut cluster).await
+    until_stopped(look_after(&mut cluster)).await
 }
 
 /// The trial balance, and where to look next.

@@ -55,7 +55,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         open_consoles(&files, port.saturating_add(CONSOLES_ABOVE)).map_err(failure)?;
     }
     let mut cluster = LocalCluster::start(&program, &files).map_err(failure)?;
-    wait(async {
+    wait(until_stopped(async {
         cluster.found(arguments.shards).await.map_err(failure)?;
         let certificates = if is_plaintext {
             String::new()
@@ -75,7 +75,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             cluster.endpoints().join(",")
         ))?;
         look_after(&mut cluster).await
-    })?;
+    }))?;
     Ok(Exit::Done)
 }
 
@@ -96,18 +96,23 @@ fn failure(fault: LocalFault) -> Failure {
     }
 }
 
-/// Starts nodes again that have ended, until it is told to stop.
-pub(crate) async fn look_after(cluster: &mut LocalCluster) -> Result<(), Failure> {
+/// Works until it is told to stop. It listens from the beginning: in the background of a script, an interrupt that nobody listens for is lost.
+pub(crate) async fn until_stopped(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
     let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
     let (mut terminated, mut interrupted) =
         (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
+    tokio::select! {
+        _told = terminated.recv() => Ok(()),
+        _told = interrupted.recv() => Ok(()),
+        done = work => done,
+    }
+}
+
+/// Starts nodes again that have ended, for ever.
+pub(crate) async fn look_after(cluster: &mut LocalCluster) -> Result<(), Failure> {
     let mut down_since: Vec<Option<Instant>> = vec![None; cluster.size()];
     loop {
-        tokio::select! {
-            _told = terminated.recv() => return Ok(()),
-            _told = interrupted.recv() => return Ok(()),
-            () = tokio::time::sleep(LOOK_EVERY) => {}
-        }
+        tokio::time::sleep(LOOK_EVERY).await;
         for (place, down_since) in down_since.iter_mut().enumerate() {
             if let Some(status) = cluster.has_ended(place) {
                 let (_, _, file, _) = cluster.node(place);

@@ -2,7 +2,7 @@
 
 use super::hour;
 use crate::layout::{self, TableColumn};
-use crate::words::Operators;
+use crate::words::{Operators, fill};
 use fen_access::audit::moment;
 use fen_api::report::{NodeReport, Sample};
 use fen_terms::shown::count;
@@ -76,7 +76,7 @@ pub(super) fn table(words: &Operators, reports: &[(u64, NodeReport)]) -> Markup 
     let transfers: u64 = reports.iter().map(|(_, report)| daily(report, |sample| sample.transfers)).sum();
     html! {
         h2 { (words.room) }
-        p.quiet { (words.room_how.replace("{}", &count(transfers))) }
+        p.quiet { (fill(words.room_how, &[&count(transfers)])) }
         (layout::list(&columns, &reports.iter().map(row).collect::<Vec<_>>()))
     }
 }

@@ -1,0 +1,108 @@
+//! The nodes that a client knows: its connections to them, and which one it asks next.
+
+use crate::fault::ClientFault;
+use crate::security::ClientSecurity;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
+
+/// A node that cannot be reached within this is given up.
+const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
+/// A node with calls under way is pinged so often, and given up when it does not answer that in time: one that has
+/// stopped is told from one that has much to do.
+const PING_EVERY: Duration = Duration::from_secs(1);
+const PONG_PATIENCE: Duration = Duration::from_secs(2);
+const STREAM_WINDOW_BYTES: u32 = 4 << 20;
+const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
+
+/// Whom to ask.
+pub(crate) struct Nodes {
+    addresses: Vec<String>,
+    channels: Vec<Channel>,
+    preferred: usize,
+    /// Those that have said something since they were given up last.
+    known: BTreeSet<usize>,
+}
+
+impl Nodes {
+    /// These nodes; each is connected to when it is first asked.
+    pub(crate) fn at(addresses: &[String], security: Option<&ClientSecurity>) -> Result<Self, ClientFault> {
+        let channels =
+            addresses.iter().map(|address| channel(address, security)).collect::<Result<_, _>>()?;
+        Ok(Self { addresses: addresses.to_vec(), channels, preferred: 0, known: BTreeSet::new() })
+    }
+
+    /// One node, over a connection that is there already.
+    pub(crate) fn over(channel: Channel) -> Self {
+        let (addresses, channels) = (vec!["this node".to_owned()], vec![channel]);
+        Self { addresses, channels, preferred: 0, known: BTreeSet::new() }
+    }
+
+    pub(crate) fn addresses(&self) -> &[String] {
+        &self.addresses
+    }
+
+    pub(crate) fn preferred_address(&self) -> Option<String> {
+        self.addresses.get(self.preferred).cloned()
+    }
+
+    pub(crate) fn choose(&mut self) -> (usize, Channel) {
+        (self.preferred, self.channels[self.preferred].clone())
+    }
+
+    pub(crate) fn next_to(&self, index: usize) -> Channel {
+        self.channels[(index + 1) % self.channels.len()].clone()
+    }
+
+    /// Whether a node is there as far as anybody knows; where no other one could be asked, it is taken for granted.
+    pub(crate) fn is_known(&self, index: usize) -> bool {
+        self.channels.len() < 2 || self.known.contains(&index)
+    }
+
+    pub(crate) fn note_known(&mut self, index: usize) {
+        self.known.insert(index);
+    }
+
+    /// The next one's turn, unless somebody else has already moved on.
+    pub(crate) fn give_up(&mut self, index: usize) {
+        self.known.remove(&index);
+        if self.preferred == index {
+            self.preferred = (index + 1) % self.channels.len();
+        }
+    }
+
+    pub(crate) fn prefer(&mut self, leader: &str, security: Option<&ClientSecurity>) {
+        if let Some(index) = self.addresses.iter().position(|address| address == leader) {
+            self.preferred = index;
+        } else if let Ok(channel) = channel(leader, security) {
+            self.addresses.push(leader.to_owned());
+            self.channels.push(channel);
+            self.preferred = self.channels.len() - 1;
+        }
+    }
+}
+
+fn channel(address: &str, security: Option<&ClientSecurity>) -> Result<Channel, ClientFault> {
+    let setup = |error: &dyn std::fmt::Display| ClientFault::Setup(format!("{address}: {error}"));
+    let scheme = if security.is_some() { "https" } else { "http" };
+    let mut endpoint =
+        Endpoint::from_shared(format!("{scheme}://{address}")).map_err(|error| setup(&error))?;
+    if let Some(security) = security {
+        let mut tls = ClientTlsConfig::new()
+            .ca_certificate(Certificate::from_pem(&security.authority))
+            .domain_name(&security.server_name);
+        // Who shows a token may do without.
+        if !security.certificate.is_empty() {
+            tls = tls.identity(Identity::from_pem(&security.certificate, &security.key));
+        }
+        endpoint = endpoint.tls_config(tls).map_err(|error| setup(&error))?;
+    }
+    Ok(endpoint
+        .connect_timeout(CONNECT_PATIENCE)
+        .http2_keep_alive_interval(PING_EVERY)
+        .keep_alive_timeout(PONG_PATIENCE)
+        .tcp_nodelay(true)
+        .initial_stream_window_size(STREAM_WINDOW_BYTES)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .connect_lazy())
+}
