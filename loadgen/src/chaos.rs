@@ -13,7 +13,7 @@
 //! one node has a small disk that fills up ([`sandbox`]); elsewhere these troubles are left out.
 //!
 //! Limits: three nodes, and of a shard's members never more than one whose disk is gone or rots. Deliberately absent:
-//! lines that lose and reorder, which the simulator has (`cluster/sim`).
+//! lines that lose and reorder, which the simulator has (`cluster/testing/sim`).
 
 pub mod sandbox;
 mod trouble;

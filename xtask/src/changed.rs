@@ -60,7 +60,7 @@ fn touched<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'a Path> {
     };
     let mut built: BTreeSet<&str> = files.iter().map(owner).collect();
     // Books of released versions are opened by the program's tests.
-    if files.iter().any(|file| file.starts_with("kept/")) {
+    if files.iter().any(|file| file.starts_with("compat/")) {
         built.insert("fen");
     }
     let uses =
@@ -133,12 +133,12 @@ mod tests {
             Package::read(Path::new(folder), &format!("[package]\nname = \"{name}\"\n{rest}"))
         };
         let packages: Vec<Package> = [
-            package("ledger/terms", "fen-terms", "[dev-dependencies]\nfen-kept.workspace = true\n"),
-            package("ledger/book", "fen-book", "[dependencies]\nfen-terms = { workspace = true }\n"),
+            package("ledger/core/terms", "fen-terms", "[dev-dependencies]\nfen-kept.workspace = true\n"),
+            package("ledger/core/book", "fen-book", "[dependencies]\nfen-terms = { workspace = true }\n"),
             package("ledger", "fen-ledger", "[dependencies]\nfen-book.workspace = true\n"),
-            package("ledger/proof", "fen-proof", "[dependencies]\nring = \"1\"\n"),
+            package("ledger/storage/proof", "fen-proof", "[dependencies]\nring = \"1\"\n"),
             package("ops/fen", "fen", "[dependencies]\nfen-ledger.workspace = true\n"),
-            package("kept", "fen-kept", ""),
+            package("compat", "fen-kept", ""),
         ]
         .into_iter()
         .flatten()
@@ -148,15 +148,18 @@ mod tests {
 
     #[test]
     fn tested_is_what_changed_and_what_is_built_from_it() {
-        assert_eq!(after(&["ledger/book/src/lib.rs"]), ["kept", "ledger", "ledger/book", "ops/fen"]);
-        assert_eq!(after(&["ledger/proof/src/lib.rs"]), ["kept", "ledger/proof"]);
+        assert_eq!(
+            after(&["ledger/core/book/src/lib.rs"]),
+            ["compat", "ledger", "ledger/core/book", "ops/fen"]
+        );
+        assert_eq!(after(&["ledger/storage/proof/src/lib.rs"]), ["compat", "ledger/storage/proof"]);
         assert_eq!(after(&[]), Vec::<String>::new());
     }
 
     #[test]
     fn pages_and_kept_books_are_read_by_the_tests_of_the_program() {
-        assert_eq!(after(&["docs/loans.md"]), ["kept", "ops/fen"]);
-        assert_eq!(after(&["kept/0.2.0/ledger.txt"]), ["kept", "ledger/terms", "ops/fen"]);
+        assert_eq!(after(&["docs/loans.md"]), ["compat", "ops/fen"]);
+        assert_eq!(after(&["compat/0.2.0/ledger.txt"]), ["compat", "ledger/core/terms", "ops/fen"]);
     }
 
     #[test]

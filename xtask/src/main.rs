@@ -23,7 +23,7 @@ usage: cargo xtask test      all tests, as CI runs them
        cargo xtask dist [--program FILE] [--try]
                              a tarball, a .deb and a container image in target/packages; --try installs each and lets it work
        cargo xtask keep VERSION
-                             begins kept/VERSION: names, books and answers of this release, which later ones must keep
+                             begins compat/VERSION: names, books and answers of this release, which later ones must keep
        cargo xtask mutants [--seed N] [--all] [CRATE]
                              small changes to the code, one at a time, of which some test must take notice: a hundredth of
                              all, by seed, or all of them (cargo install cargo-mutants)
@@ -214,7 +214,7 @@ fn torment(arguments: &[String]) -> Result<(), ExitCode> {
 
 /// Searches for bytes that bring a decoder down.
 fn fuzz(arguments: &[String]) -> Result<(), ExitCode> {
-    const FOLDER: &str = "cluster/fuzz";
+    const FOLDER: &str = "cluster/testing/fuzz";
     const CORPUS: &str = "target/fuzz/corpus";
     if !arguments.iter().any(|argument| argument == "--coverage") {
         return tool("fen-fuzz", "fen-fuzz", &[], arguments);
@@ -241,9 +241,9 @@ fn install_tools(needs: &str) -> Result<(), ExitCode> {
 
 /// Holds the messages that banks get against their schemas, and lets the libraries of others read them.
 fn read_messages() -> Result<(), ExitCode> {
-    install_tools("ledger/payments/check/requirements.txt")?;
+    install_tools("ledger/banking/payments/check/requirements.txt")?;
     let (program, _) = program(&[], &[])?;
-    let check = [OsStr::new("ledger/payments/check/check.py"), program.as_os_str()];
+    let check = [OsStr::new("ledger/banking/payments/check/check.py"), program.as_os_str()];
     call("target/python/bin/python", check, None)
 }
 
@@ -342,14 +342,14 @@ fn pack(arguments: &[String]) -> Result<(), ExitCode> {
     cargo(&run.into_iter().chain(is_trial.then_some("--try")).collect::<Vec<_>>())
 }
 
-/// Keeps what this release promises: see kept/README.md.
+/// Keeps what this release promises: see compat/README.md.
 fn keep(arguments: &[String]) -> Result<(), ExitCode> {
     let Some(version) = arguments.first() else {
         eprintln!("{USAGE}");
         return Err(ExitCode::from(2));
     };
     cargo(&["build", "--locked", "--package", "fen", "--bin", "fen"])?;
-    call("kept/make/release", [version.as_str()], None)
+    call("compat/make/release", [version.as_str()], None)
 }
 
 /// Changes the code here and there, and looks whether a test notices.
@@ -372,7 +372,7 @@ fn mutate(arguments: &[String]) -> Result<(), ExitCode> {
 /// Plants faults that cost a bank money, and looks who notices.
 fn plant(arguments: &[String]) -> Result<(), ExitCode> {
     let own = arguments.iter().map(OsStr::new);
-    call("python3", [OsStr::new("ledger/model/planted/planted.py")].into_iter().chain(own), None)
+    call("python3", [OsStr::new("ledger/testing/model/planted/planted.py")].into_iter().chain(own), None)
 }
 
 fn take(steps: &[CargoStep]) -> Result<(), ExitCode> {

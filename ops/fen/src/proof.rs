@@ -1,7 +1,7 @@
 //! `fen proof`: signed digests of a ledger's history, and proofs that others check alone.
 //!
 //! `make` and `digest` need the data directory, or a running cluster; `check` needs a file and a public key, nothing else. What the files
-//! look like, byte by byte, is in `ledger/proof/FORMAT.md`.
+//! look like, byte by byte, is in `ledger/storage/proof/FORMAT.md`.
 //!
 //! **Invariants.** The signing key is a file of the operator's own and is never copied into the data directory. A
 //! digest that was signed is also kept there, under `digests`: `fen verify` holds the books against every one.

@@ -182,7 +182,7 @@ fn refusal(call: &str) -> Option<String> {
 
 /// Whether a text in backticks names a file or folder of the project.
 fn is_path(code: &str) -> bool {
-    let tops = ["benches/", "cluster/", "docs/", "kept/", "ledger/", "loadgen/", "ops/", "xtask/"];
+    let tops = ["benches/", "cluster/", "compat/", "docs/", "ledger/", "loadgen/", "ops/", "xtask/"];
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-".contains(letter);
     tops.iter().any(|top| code.starts_with(top)) && code.chars().all(is_plain)
 }

@@ -1,5 +1,5 @@
-//! What `fen` of released versions promised: its commands and flags, its books and backups, and what they answer. `kept/`
-//! has it; how it was made stands in kept/README.md.
+//! What `fen` of released versions promised: its commands and flags, its books and backups, and what they answer. `compat/`
+//! has it; how it was made stands in compat/README.md.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -19,7 +19,7 @@ use tempfile::TempDir;
 
 /// The folder of each release.
 fn releases() -> Vec<PathBuf> {
-    let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../kept");
+    let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat");
     let folders = std::fs::read_dir(kept).unwrap().map(|entry| entry.unwrap().path());
     let mut releases: Vec<PathBuf> = folders.filter(|path| path.join("ledger.txt").is_file()).collect();
     releases.sort();

@@ -21,7 +21,7 @@ fn nodes_tell_the_protocol_that_there_is() {
 #[test]
 fn no_name_of_a_released_protocol_is_gone() {
     let now = fen_api_generate::names(&fen_api_generate::protocol()).unwrap();
-    let kept = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../kept");
+    let kept = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../compat");
     let releases = std::fs::read_dir(kept).unwrap().map(|entry| entry.unwrap().path().join("fen.proto"));
     let releases: Vec<_> = releases.filter(|path| path.is_file()).collect();
     assert!(!releases.is_empty());

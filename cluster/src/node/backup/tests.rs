@@ -1,4 +1,4 @@
-//! The bytes of snapshots and backups, held against those of released versions: `kept/README.md`.
+//! The bytes of snapshots and backups, held against those of released versions: `compat/README.md`.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 

@@ -1,0 +1,122 @@
+//! The words by which programs outside know Fen: names of commands, fields and statuses in JSON, keys in TOML, metrics,
+//! routes.
+//!
+//! They are read from the sources, by their tokens: what stands in a text literal, and the fields of structs and the
+//! variants of enums that serde reads or writes. Where a word stands does not matter, so that code can move.
+//!
+//! Limits: a field that goes from one answer and stays in another is not noticed here; the answers of the kept books are
+//! (`ops/fen/tests/kept.rs`).
+
+use proc_macro2::{Delimiter, TokenStream, TokenTree};
+use std::collections::BTreeSet;
+use std::path::Path;
+
+/// Folders whose words nobody outside sees.
+const OWN: &[&str] =
+    &["benches", "fuzz", "generate", "compat", "model", "script", "sim", "target", "tests", "xtask"];
+
+/// All words of the sources under a folder.
+///
+/// # Errors
+/// Where a file cannot be read, or is no Rust.
+pub fn words(folder: &Path) -> Result<BTreeSet<String>, Box<dyn std::error::Error>> {
+    let mut words = BTreeSet::new();
+    let mut folders = vec![folder.to_owned()];
+    while let Some(folder) = folders.pop() {
+        for entry in std::fs::read_dir(&folder)? {
+            let path = entry?.path();
+            let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+            if path.is_dir() && !name.starts_with('.') && !OWN.contains(&name) {
+                folders.push(path);
+            } else if path.extension().is_some_and(|end| end == "rs") && !name.contains(".generated.") {
+                let text = std::fs::read_to_string(&path)?;
+                let tokens: TokenStream =
+                    text.parse().map_err(|fault| format!("{}: {fault}", path.display()))?;
+                collect(tokens, false, &mut words);
+            }
+        }
+    }
+    Ok(words)
+}
+
+fn is_word(text: &str) -> bool {
+    let is_of =
+        |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "_-./{}".contains(letter);
+    text.len() > 1
+        && text.starts_with(|first: char| first.is_ascii_lowercase() || first == '/')
+        && text.ends_with(|last: char| last.is_ascii_alphanumeric() || last == '}')
+        && text.chars().all(is_of)
+}
+
+/// A literal may be a word, or JSON that is being written, which quotes them.
+fn of_literal(literal: &str, words: &mut BTreeSet<String>) {
+    let Some(text) =
+        literal.split_once('"').and_then(|(_, text)| text.rsplit_once('"')).map(|(text, _)| text)
+    else {
+        return;
+    };
+    let text = text.replace("\\\"", "\"");
+    let found = text.split('"').filter(|part| is_word(part));
+    words.extend(found.map(str::to_owned));
+}
+
+fn snake_case(name: &str) -> String {
+    let mut snake = String::new();
+    for letter in name.chars() {
+        if letter.is_ascii_uppercase() && !snake.is_empty() {
+            snake.push('_');
+        }
+        snake.push(letter.to_ascii_lowercase());
+    }
+    snake
+}
+
+/// The names of fields or variants: they stand before `:`, `,`, `=`, a group, or the end, and behind attributes.
+fn of_body(body: TokenStream, words: &mut BTreeSet<String>) {
+    let mut is_at_name = true;
+    // Angles hold the commas of a type's parameters.
+    let mut depth = 0_i32;
+    for token in body {
+        match token {
+            TokenTree::Ident(name) if is_at_name && name != "pub" => {
+                words.insert(snake_case(name.to_string().trim_start_matches("r#")));
+                is_at_name = false;
+            }
+            TokenTree::Punct(punct) => match punct.as_char() {
+                '<' => depth += 1,
+                '>' => depth -= 1,
+                ',' if depth == 0 => is_at_name = true,
+                _ => {}
+            },
+            TokenTree::Ident(_) | TokenTree::Group(_) | TokenTree::Literal(_) => {}
+        }
+    }
+}
+
+/// Every type within `answers! { ... }` is one that serde reads and writes.
+fn collect(tokens: TokenStream, is_answers: bool, words: &mut BTreeSet<String>) {
+    // Whether an attribute since the last item derives serde's traits, and whether a body that it speaks of follows.
+    let (mut is_serde, mut is_type, mut before) = (is_answers, false, String::new());
+    for token in tokens {
+        match token {
+            TokenTree::Literal(literal) => of_literal(&literal.to_string(), words),
+            TokenTree::Ident(name) if name == "struct" || name == "enum" => is_type = true,
+            TokenTree::Punct(punct) if punct.as_char() == ';' => (is_serde, is_type) = (is_answers, false),
+            TokenTree::Group(group) => {
+                let text = group.stream().to_string();
+                if group.delimiter() == Delimiter::Bracket && text.starts_with("derive") {
+                    is_serde |= text.contains("Serialize") || text.contains("Deserialize");
+                }
+                if group.delimiter() == Delimiter::Brace {
+                    if is_serde && is_type {
+                        of_body(group.stream(), words);
+                    }
+                    (is_serde, is_type) = (is_answers, false);
+                }
+                collect(group.stream(), before == "answers", words);
+            }
+            TokenTree::Ident(name) => before = name.to_string(),
+            TokenTree::Punct(_) => {}
+        }
+    }
+}

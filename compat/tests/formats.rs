@@ -1,0 +1,174 @@
+//! A changed kind of file gets another number: the same small books are written anew here, and
+//! each kind's bytes are held against those of its number in `compat/formats.txt`.
+//!
+//! The table for people is in `docs/storage.md`.
+
+#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+
+use fen_book::Behaviour;
+use fen_book::image::IMAGE_VERSION;
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::{LoanAct, LoanOrder, Opening};
+use fen_book::loan::product::{Product, StatedTerms};
+use fen_ledger::shard::CHECKPOINT_VERSION;
+use fen_ledger::{Account, AccountId, Amount, BusinessDate, Clock, Code, Ledger, LedgerCode, Options};
+use fen_ledger::{Stamp, Transfer, TransferFlags, TransferId};
+use fen_store::disk::{Disk, MemoryDisk};
+use fen_store::wal::{FoundFrame, SegmentNumber, Wal, WalOptions};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// Always the same moment: stamps rise by themselves.
+struct Still;
+
+impl Clock for Still {
+    fn now(&self) -> Stamp {
+        Stamp::new(1_780_000_000_000_000_000)
+    }
+}
+
+/// How long a machine may take for a segment and a checkpoint.
+const PATIENCE: Duration = Duration::from_mins(2);
+/// One more than a segment holds.
+const TRANSFERS: u128 = 65_537;
+const CNY: LedgerCode = LedgerCode::new(156);
+const IDENTITY: u64 = 0xaa;
+
+fn transfer(number: u128) -> Transfer {
+    Transfer {
+        id: TransferId::new(1_000 + number),
+        debit_account_id: AccountId::new(1 + number % 5),
+        credit_account_id: AccountId::new(7 + number % 3),
+        amount: Amount::new(1 + number % 1_000),
+        user_data_128: number / 7,
+        ledger: CNY,
+        code: Code::new(10),
+        flags: if number % 100 == 99 { TransferFlags::PENDING } else { TransferFlags::NONE },
+        ..Transfer::default()
+    }
+}
+
+fn lend(ledger: &Ledger) {
+    let percent = |text| fen_terms::Percent::parse(text).unwrap();
+    let terms = StatedTerms {
+        rate: Some(fen_terms::Rate::daily(percent("0.05"))),
+        periods: Some(5),
+        period: Some(fen_terms::Period { unit: fen_terms::PeriodUnit::Month, every: 1 }),
+        amortisation: Some(fen_terms::Amortisation::EqualPrincipal),
+        ..StatedTerms::default()
+    };
+    let product = Product { id: 7, ledger: CNY, terms, ..Product::default() };
+    ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
+    let day = |text| BusinessDate::new(fen_terms::Day::parse(text).unwrap().number());
+    let opening = Opening {
+        product_id: 7,
+        account_id: AccountId::new(1),
+        amount: Amount::new(100_000),
+        ..Opening::default()
+    };
+    let act = LoanAct::Disburse(Box::new(opening));
+    let order = LoanOrder { id: 900, loan_id: 9, effective_on: day("2026-01-11"), act };
+    ledger.loans(&LoanCommand::Orders(vec![order])).unwrap();
+    ledger.loans(&LoanCommand::DayEnd { through: day("2026-02-20"), loans_max: 0 }).unwrap();
+}
+
+/// Waits until a folder has a file.
+fn wait_for(disk: &dyn Disk, folder: &str, is_it: impl Fn(&str) -> bool) -> PathBuf {
+    let since = Instant::now();
+    loop {
+        let names = disk.list(Path::new(folder)).unwrap_or_default();
+        if let Some(name) = names.iter().find(|name| is_it(name)) {
+            return Path::new(folder).join(name);
+        }
+        assert!(since.elapsed() < PATIENCE, "{folder} has only {names:?}");
+        std::thread::yield_now();
+    }
+}
+
+fn bytes(disk: &dyn Disk, path: &Path) -> Vec<u8> {
+    let file = disk.open(path).unwrap();
+    let mut bytes = vec![0; usize::try_from(file.size().unwrap()).unwrap()];
+    file.read_at(&mut bytes, 0).unwrap();
+    // Room that was allocated ahead is no part of what is written.
+    let end = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+    bytes.truncate(end);
+    bytes
+}
+
+/// The number behind a file's magic.
+fn number(bytes: &[u8]) -> u32 {
+    u32::from_le_bytes(*bytes[8..].first_chunk().unwrap())
+}
+
+/// The entries of the ledger's log, written once more: which of them shared a write was a matter of moments.
+fn log_of(disk: &Arc<dyn Disk>) -> Vec<u8> {
+    let (folder, options) = (Path::new("log"), WalOptions::new(IDENTITY));
+    let anew: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
+    let nothing = &mut |_, _: FoundFrame<'_>| Ok(());
+    let (mut wal, _) = Wal::open(Arc::clone(&anew), folder, &options, SegmentNumber::FIRST, nothing).unwrap();
+    let mut copy = |_, found: FoundFrame<'_>| {
+        match found {
+            FoundFrame::Entry(entry) => wal.append(&entry).unwrap(),
+            FoundFrame::Control(control) => wal.append_control(&control).unwrap(),
+        };
+        wal.commit().map_err(|fault| fault.to_string())
+    };
+    Wal::open(Arc::clone(disk), folder, &options, SegmentNumber::FIRST, &mut copy).unwrap();
+    drop(wal);
+    bytes(&*anew, &wait_for(&*anew, "log", |name| name.ends_with("1.wal")))
+}
+
+/// Each kind with its number, and its bytes.
+fn written() -> Vec<(String, Vec<u8>)> {
+    let memory = MemoryDisk::new();
+    let disk: Arc<dyn Disk> = Arc::new(memory);
+    let folder = format!("fen ledger, format {}\nidentity {IDENTITY:016x}\n", fen_ledger::DATA_FORMAT);
+    let file = disk.create(Path::new("FORMAT")).unwrap();
+    file.write_at(folder.as_bytes(), 0).unwrap();
+    file.sync().unwrap();
+    disk.sync_dir(Path::new("")).unwrap();
+
+    let ledger = Ledger::open_on(&disk, Arc::new(Still), &Options::default()).unwrap();
+    let account =
+        |id| Account { id: AccountId::new(id), ledger: CNY, code: Code::new(1), ..Account::default() };
+    ledger.create_accounts(&(1..=9).map(account).collect::<Vec<_>>()).unwrap();
+    lend(&ledger);
+    for first in (0..TRANSFERS).step_by(8_000) {
+        let transfers: Vec<Transfer> = (first..TRANSFERS.min(first + 8_000)).map(transfer).collect();
+        ledger.create_transfers(&transfers).unwrap();
+    }
+    let segment = bytes(&*disk, &wait_for(&*disk, "journal", |name| is_a(name, "seg")));
+    let run = bytes(&*disk, &wait_for(&*disk, "journal", |name| is_a(name, "run")));
+    drop(ledger);
+    // What a checkpoint has of a segment's records depends on when the book lets them go: opened anew, it has.
+    let at_once = Options { checkpoint_bytes: 1, ..Options::default() };
+    let ledger = Ledger::open_on(&disk, Arc::new(Still), &at_once).unwrap();
+    ledger.create_transfers(&[transfer(TRANSFERS)]).unwrap();
+    let manifest = bytes(&*disk, &wait_for(&*disk, "checkpoint", |name| name.starts_with("MANIFEST-")));
+    let pages = bytes(&*disk, Path::new("checkpoint/pages"));
+    drop(ledger);
+    let log = log_of(&disk);
+
+    // A version of the rules comes into force by an entry of the log, and stands in checkpoints.
+    let rules = Behaviour::NEWEST;
+    let log_number = format!("log {}.{}.{rules}", fen_ledger::DATA_FORMAT, number(&log));
+    let checkpoint = format!("checkpoint {}.{CHECKPOINT_VERSION}.{IMAGE_VERSION}.{rules}", number(&manifest));
+    vec![
+        (log_number, log),
+        (checkpoint, [manifest, pages].concat()),
+        (format!("segment {}", number(&segment)), segment),
+        (format!("id-index {}", number(&run)), run),
+    ]
+}
+
+fn is_a(name: &str, ending: &str) -> bool {
+    Path::new(name).extension().is_some_and(|found| found == ending)
+}
+
+#[test]
+fn no_kind_of_file_changes_its_bytes_under_the_same_number() {
+    for (kind, bytes) in written() {
+        fen_kept::formats::hold(&kind, &[&bytes]);
+    }
+}

@@ -1,0 +1,61 @@
+//! A small bank in memory, with its chart: cash, capital, customers, a loan, and days that are closed.
+
+use fen_accounting::Chart;
+use fen_accounting::business_year::BusinessYear;
+use fen_connection::Connection;
+use fen_ledger::{Ledger, Stamp};
+use fen_terms::Day;
+use serde_json::{Value, json};
+
+pub(crate) const CASH: u32 = 10;
+pub(crate) const CAPITAL: u32 = 30;
+pub(crate) const FEES: u32 = 41;
+pub(crate) const STAFF: u32 = 52;
+pub(crate) const CUSTOMER: u32 = 1001;
+
+pub(crate) fn day(text: &str) -> Day {
+    Day::parse(text).unwrap()
+}
+
+/// A calendar year.
+pub(crate) fn year(year: i32) -> BusinessYear {
+    BusinessYear::of(year, 1).unwrap()
+}
+
+pub(crate) fn chart() -> Chart {
+    Chart::parse(include_str!("../../../../ops/examples/gl/small-bank.toml")).unwrap()
+}
+
+/// Sends a line and expects that all of it was done.
+pub(crate) fn does(books: &dyn Connection, line: &Value) {
+    let reply: Value = serde_json::from_str(&books.execute_line(&line.to_string()).unwrap()).unwrap();
+    let results = reply["results"].as_array().unwrap_or_else(|| panic!("{reply}"));
+    assert!(results.iter().all(|result| result["status"] == "created"), "{line}: {reply}");
+}
+
+pub(crate) fn open(books: &dyn Connection, id: u32, ledger: u32, code: u16) {
+    does(books, &json!({"op": "create_accounts", "events": [{"id": id, "ledger": ledger, "code": code}]}));
+}
+
+pub(crate) fn pay(books: &dyn Connection, id: u32, (from, to): (u32, u32), amount: u32, ledger: u32) {
+    let event = json!({"id": id, "debit_account_id": from, "credit_account_id": to, "amount": amount, "ledger": ledger, "code": 1});
+    does(books, &json!({"op": "create_transfers", "events": [event]}));
+}
+
+pub(crate) fn close_days(books: &dyn Connection, through: &str) {
+    does(books, &json!({"op": "day_end", "through": through}));
+}
+
+/// The books on 1 December 2026, with accounts and nothing in them.
+pub(crate) fn books() -> Ledger {
+    let midnight = u64::try_from(day("2026-11-30").number()).unwrap() * 86_400_000_000_000;
+    let ledger = Ledger::in_memory(Stamp::new(midnight));
+    let product: toml::Table =
+        include_str!("../../../../ops/examples/products/consumer-loan.toml").parse().unwrap();
+    does(&ledger, &json!({"op": "put_product", "events": [serde_json::to_value(product).unwrap()]}));
+    for (id, code) in [(CASH, 1001), (CAPITAL, 3001), (FEES, 4101), (STAFF, 5201), (CUSTOMER, 1)] {
+        open(&ledger, id, 156, code);
+    }
+    close_days(&ledger, "2026-11-30");
+    ledger
+}

@@ -1,0 +1,469 @@
+"""Lives of a bank's deposits, held against `reckoning.py` after each day: balances, interest, tax, charges, what is earned and
+not posted, and the bank's own accounts for all that. The same life with its days closed several at once must end with the
+same books.
+"""
+
+from __future__ import annotations
+
+import json
+import random
+import subprocess
+import uuid
+from dataclasses import dataclass
+from datetime import date
+from fractions import Fraction
+from pathlib import Path
+from typing import Any
+
+import tomllib
+from books import Books, Wrong, same
+from reckoning import DAY, Deposit, minor, rounded
+
+CASH = 1
+EURO = 978
+INTEREST_EXPENSE, INTEREST_INCOME, TAX_PAYABLE, PAYABLE, RECEIVABLE, CHARGES = 9050, 9051, 9052, 9053, 9054, 9055
+EXAMPLES = Path(__file__).parents[4] / "ops/examples/deposits"
+
+
+def published_terms(name: str) -> dict[str, Any]:
+    """A product of `ops/examples`, with what is left out there as the manual says."""
+    terms = tomllib.loads((EXAMPLES / f"{name}.toml").read_text())
+    by_months = terms.get("balance") in ("lowest_from_10th", "half_months")
+    terms = {"day_count": "30/360" if by_months else "act/365", **terms}
+    return {key: value for key, value in terms.items() if key not in ("id", "ledger", "dormant_after_months")}
+
+
+def random_rates(dice: random.Random) -> dict[str, Any]:
+    """A rate, or three of them by balance."""
+    if dice.random() < 0.5:
+        return {"annual_rate": f"{dice.randrange(5, 900) / 100}"}
+    rates = sorted(dice.sample(range(1, 400), 3))
+    bounds = [0, dice.randrange(1000, 6000, 500), dice.randrange(10000, 90000, 5000)]
+    tiers = zip(bounds, rates, strict=True)
+    return {"tiers": [{"above": f"{above}.00", "annual_rate": f"{rate / 100}"} for above, rate in tiers]}
+
+
+def random_terms(dice: random.Random) -> dict[str, Any]:
+    """Terms that a bank might publish."""
+    if dice.random() < 0.08:
+        rates = random_rates(dice)
+        rule = {"tier_rule": "by_parts"} if "tiers" in rates else {}
+        posting = {"every": dice.choice(["month", "quarter", "year"])}
+        return {"balance": "half_months", "day_count": "30/360", "posting": posting, **rates, **rule}
+    if dice.random() < 0.25:
+        return published_terms(dice.choice(["childrens-plan", "current", "demand", "savings"]))
+    every = dice.choice(["week", "month", "month", "quarter", "half_year", "year"])
+    terms: dict[str, Any] = {
+        "day_count": dice.choice(["act/365", "act/360", "act/364", "30/360", "30/365", "act/act"]),
+        "posting": {"every": every},
+        **random_rates(dice),
+    }
+    if every not in ("week", "month") and dice.random() < 0.3:
+        terms["posting"]["year_ends_in"] = dice.randrange(1, 13)
+    if every != "week" and dice.random() < 0.3:
+        terms["posting"] |= {"last_day": dice.choice([15, 20, 25]), "booked": dice.choice(["last_day", "next_day"])}
+    if "tiers" in terms:
+        terms["tier_rule"] = dice.choice(["by_parts", "whole_balance"])
+    if dice.random() < 0.2:
+        terms["whole_units"] = dice.choice([True, "10.00"])
+    if dice.random() < 0.3:
+        terms["minimum"] = {"amount": f"{dice.randrange(10, 500)}.00", "by": dice.choice(["day", "average"])}
+    if dice.random() < 0.3:
+        terms["balance"] = "average"
+    if dice.random() < 0.4:
+        taxes = [{"percent": rate, "rounding": dice.choice(["down", "half_up"])} for rate in ("10", "26.375")]
+        terms["withholding"] = dice.choice([taxes, taxes[0], taxes[1]])
+    if dice.random() < 0.4:
+        within = {"week": [], "month": ["monthly"], "quarter": ["monthly", "quarterly"]}.get(every, ["monthly", "quarterly"])
+        terms["compounding"] = dice.choice(["none", "none", "daily", *within])
+    if dice.random() < 0.3:
+        terms["rounding"] = dice.choice(["down", "half_up", "half_even", "up"])
+    if dice.random() < 0.2:
+        terms["introductory"] = {"months": dice.randrange(1, 7), "annual_rate": "4"}
+    if dice.random() < 0.4:
+        terms["overdraft"] = {"annual_rate": f"{dice.randrange(5, 18)}", "free": dice.choice(["0.00", "100.00"])}
+        if dice.random() < 0.3:
+            terms["overdraft"]["charged"] = "all_beyond_free"
+    if dice.random() < 0.3:
+        terms["charges"] = {"monthly": dice.choice(["2.50", "5.00"])}
+        if dice.random() < 0.5:
+            terms["charges"] |= {"payment": "0.20", "free_payments": dice.choice([0, 1, 2])}
+        if dice.random() < 0.5:
+            terms["charges"] |= {"overdraft_day": "1.00", "overdraft_month_max": "7.00"}
+    return terms
+
+
+@dataclass
+class Act:
+    """Money from one account to another, on a day; and the day from which it counts, if that is another one."""
+
+    payer: int
+    payee: int
+    amount: int
+    counts: int = 0
+    """So many days later or, below zero, earlier."""
+
+
+@dataclass
+class Reserve:
+    """Money is kept for a payment."""
+
+    payer: int
+    payee: int
+    amount: int
+    transfer: int = 0
+    """Under which id it is; none where it was refused."""
+
+
+@dataclass
+class EndReservation:
+    """It is paid, or a part of it, and the rest is free again."""
+
+    of: Reserve
+    share: float
+
+
+@dataclass
+class TakeBack:
+    """The bank takes back a payment of this month or the last one."""
+
+    chance: float
+    """Which one, as a share of those that can be."""
+
+
+@dataclass
+class Close:
+    """An account earns no more."""
+
+    account: int
+
+
+@dataclass
+class Reopen:
+    """It earns again, under the bank's other product."""
+
+    account: int
+
+
+@dataclass
+class NewRate:
+    """A product has another rate from this day on."""
+
+    product: int
+    rate: str
+
+
+Anything = Act | Reserve | EndReservation | TakeBack | Close | Reopen | NewRate
+
+
+def account_id(number: int) -> int:
+    """Two accounts have one customer."""
+    return (number // 2 << 64) + number
+
+
+class Life:
+    """A bank with some customers, some months long."""
+
+    def __init__(self, fen: str, seed: int) -> None:
+        dice = self.dice = random.Random(seed)
+        self.first = date(dice.choice([2026, 2027, 2028]), dice.randrange(1, 13), dice.randrange(1, 29))
+        self.days = dice.randrange(40, 430)
+        self.products = {200 + place: random_terms(dice) for place in range(2)}
+        self.limits = {1000 + place: dice.choice([0, 0, 50000, 300000]) for place in range(4)}
+        self.deposits: dict[int, Deposit] = {}
+        self.product_of: dict[int, int] = {}
+        self.former: list[tuple[int, Deposit]] = []
+        """What accounts were before they were opened again, and under which product."""
+        is_next_day = any(terms["posting"].get("booked") == "next_day" for terms in self.products.values())
+        ceiling = dice.choice([None, None, 100_000, 1_000_000]) if not is_next_day else None
+        self.sweep = None if ceiling is None else (ceiling, dice.randrange(ceiling))
+        """What the first customer keeps on the one account at the end of a day: at most so much, and at least."""
+        self.fen = fen
+        self.transfer = 0
+        self.paid: list[tuple[date, int, Act]] = []
+        """What customers have paid, and when, under which id."""
+
+    def open(self, books: Books) -> None:
+        """The bank, its products and its customers."""
+        books.must("create_accounts", events=[{"id": CASH, "ledger": EURO, "code": 1001}])
+        for product, terms in self.products.items():
+            books.must("put_deposit_product", id=product, ledger=EURO, **terms)
+        for place, (account, limit) in enumerate(self.limits.items()):
+            flags = ["debits_must_not_exceed_credits"]
+            event = {"id": account_id(account), "ledger": EURO, "code": 2001, "flags": flags, "limit": str(limit)}
+            books.must("create_accounts", events=[event])
+            product = 200 + place % 2
+            books.must("open_deposit", account_id=account_id(account), product_id=product, effective_on=str(self.first))
+            self.product_of[account] = product
+            self.deposits[account] = Deposit(self.products[product], self.first, limit=limit)
+        if self.sweep is not None:
+            bounds = {"ceiling": str(self.sweep[0]), "floor": str(self.sweep[1])}
+            books.must("set_sweep", account_id=account_id(1000), to=account_id(1001), **bounds)
+
+    def sweeps(self, day: date) -> None:
+        """What is above the ceiling goes to savings, what is missing to the floor comes back as far as they go."""
+        current, savings = self.deposits[1000], self.deposits[1001]
+        if self.sweep is None or current.is_closed or savings.is_closed:
+            return
+        ceiling, floor = self.sweep
+        above, missing = max(0, current.balance - ceiling), max(0, min(savings.balance, floor - current.balance))
+        current.moves(missing - above, day)
+        savings.moves(above - missing, day)
+        current.movements.append((day, missing - above))
+        savings.movements.append((day, above - missing))
+
+    def plan(self) -> list[list[Anything]]:
+        """What everybody does on each day; most days are quiet."""
+        days: list[list[Anything]] = []
+        for day in range(self.days):
+            busy = day == 0 or self.dice.random() < 0.15
+            days.append([self.act() for _ in range(self.dice.randrange(1, 6) if busy else 0)])
+        if self.dice.random() < 0.5:
+            day, account = self.dice.randrange(2, self.days), self.dice.choice(sorted(self.limits))
+            days[day].append(Close(account))
+            again = day + self.dice.choice([0, 3, 40])
+            if self.sweep is None and again < self.days:
+                days[again].append(Reopen(account))
+        for _ in range(self.dice.randrange(4)):
+            days[self.dice.randrange(1, self.days)].append(TakeBack(self.dice.random()))
+        for _ in range(self.dice.randrange(4) if self.sweep is None else 0):
+            payer, other = self.dice.sample(sorted(self.limits), 2)
+            reserve = Reserve(payer, self.dice.choice([CASH, other]), self.dice.randrange(1, 300_000))
+            day = self.dice.randrange(self.days)
+            days[day].append(reserve)
+            days[min(self.days - 1, day + self.dice.choice([0, 2, 35]))].append(
+                EndReservation(reserve, self.dice.choice([0, 0.4, 1]))
+            )
+        for product, terms in self.products.items():
+            if "annual_rate" in terms and self.dice.random() < 0.5:
+                days[self.dice.randrange(1, self.days)].append(NewRate(product, f"{self.dice.randrange(5, 900) / 100}"))
+        return days
+
+    def act(self) -> Act:
+        """Money that comes in, goes out, or changes hands."""
+        one, other = self.dice.sample(sorted(self.limits), 2)
+        payer, payee = self.dice.choice([(CASH, one), (CASH, one), (one, CASH), (one, other)])
+        counts = self.dice.choice([0, 0, 0, 1, 3, -1, -4]) if payer == CASH else 0
+        return Act(payer, payee, self.dice.choice([1, 4999, 250000, self.dice.randrange(1, 9_000_000)]), counts)
+
+    def send(self, books: Books, act: Act | Close | Reopen | NewRate, day: date) -> str:
+        """What the books say of an act."""
+        if isinstance(act, Close):
+            return books.does("close_deposit", account_id=account_id(act.account))
+        if isinstance(act, Reopen):
+            product = 201 - act.account % 2
+            return books.does("open_deposit", account_id=account_id(act.account), product_id=product)
+        if isinstance(act, NewRate):
+            terms = self.products[act.product]
+            changes = [{"on": str(day), "annual_rate": act.rate}]
+            return books.does("put_deposit_product", id=act.product, ledger=EURO, **{**terms, "changes": changes})
+        status = self.create(books, act)
+        if act.counts and status == "created":
+            value = {"transfer_id": self.transfer, "value_on": str(day + act.counts * DAY)}
+            return books.does("value_transfer", account_id=account_id(act.payee), **value)
+        return status
+
+    def create(self, books: Books, act: Act | Reserve, *flags: str, **fields: Any) -> str:
+        """What the books say of a transfer under the next id."""
+        self.transfer += 1
+        event = {
+            "id": self.transfer,
+            "debit_account_id": act.payer if act.payer == CASH else account_id(act.payer),
+            "credit_account_id": act.payee if act.payee == CASH else account_id(act.payee),
+            "amount": str(act.amount),
+            "ledger": EURO,
+            "code": 10,
+            "flags": list(flags),
+            **fields,
+        }
+        return books.does("create_transfers", events=[event])
+
+    def reserve(self, books: Books, act: Reserve, day: date) -> None:
+        """What is reserved earns on, and nobody else can have it."""
+        payer = self.deposits[act.payer]
+        status = self.create(books, act, "pending")
+        if (status == "created") != payer.has_room(act.amount):
+            raise Wrong(f"{day}: {act} is answered {status}, with {payer.balance} on the account")
+        if status == "created":
+            act.transfer = self.transfer
+            payer.reserved += act.amount
+
+    def end_reservation(self, books: Books, act: EndReservation, day: date) -> None:
+        """A payment counts when money moves."""
+        if not act.of.transfer:
+            return
+        paid = Act(act.of.payer, act.of.payee, int(act.of.amount * act.share))
+        end = "post_pending_transfer" if paid.amount else "void_pending_transfer"
+        if (status := self.create(books, paid, end, pending_id=str(act.of.transfer))) != "created":
+            raise Wrong(f"{day}: {act} is answered {status}")
+        self.deposits[act.of.payer].reserved -= act.of.amount
+        if paid.amount:
+            self.moves(paid, day)
+
+    def take_back(self, books: Books, act: TakeBack, day: date) -> None:
+        """As if the payment had never been made: it costs nothing either. Only money that is there can go back."""
+        begins = (day.replace(day=1) - DAY).replace(day=1)
+        # Accounts that were closed, or opened again, meanwhile are left out.
+        is_as_before = {account: not one.is_closed and one.opened_on == self.first for account, one in self.deposits.items()}
+        recent = [one for one in self.paid if one[0] >= begins and is_as_before[one[2].payer]]
+        if not recent:
+            return
+        paid = recent[int(act.chance * len(recent))]
+        self.paid.remove(paid)
+        on, transfer, payment = paid
+        event = {
+            "id": str(uuid.uuid5(uuid.UUID(int=transfer), "reversal").int),
+            "debit_account_id": payment.payee if payment.payee == CASH else account_id(payment.payee),
+            "credit_account_id": account_id(payment.payer),
+            "amount": str(payment.amount),
+            "user_data_128": str(transfer),
+            "ledger": EURO,
+            "code": 10,
+        }
+        status, payee = books.does("create_transfers", events=[event]), self.deposits.get(payment.payee)
+        is_allowed = payee is None or payee.has_room(payment.amount)
+        if (status == "created") != is_allowed:
+            raise Wrong(f"{day}: {payment} of {on} is taken back: {status}, with {payee and payee.balance} on the account")
+        if not is_allowed:
+            return
+        payer = self.deposits[payment.payer]
+        payer.moves(payment.amount, day)
+        payer.taken_back.append((on, day, -payment.amount))
+        payer.movements.append((day, payment.amount))
+        if payment.payer // 2 != payment.payee // 2:
+            payer.payments[(on.year, on.month)] -= 1
+        if payee is not None:
+            payee.moves(-payment.amount, day)
+            if payee.opened_on <= on:
+                payee.taken_back.append((on, day, payment.amount))
+            payee.movements.append((day, -payment.amount))
+
+    def carry_out(self, books: Books, act: Anything, day: date) -> None:
+        """An act, and whether the books let through just what is allowed."""
+        if isinstance(act, TakeBack):
+            return self.take_back(books, act, day)
+        if isinstance(act, Reserve):
+            return self.reserve(books, act, day)
+        if isinstance(act, EndReservation):
+            return self.end_reservation(books, act, day)
+        if isinstance(act, Act) and act.counts < 0 and len(self.deposits[act.payee].lines) < -act.counts:
+            # Interest of those days is posted.
+            act.counts = 0
+        status = self.send(books, act, day)
+        if isinstance(act, Close):
+            self.deposits[act.account].closes(day)
+        elif isinstance(act, Reopen):
+            self.reopen(act.account, day)
+        elif isinstance(act, NewRate):
+            self.products[act.product]["changes"] = [{"on": str(day), "annual_rate": act.rate}]
+        else:
+            payer = self.deposits.get(act.payer)
+            is_allowed = payer is None or payer.has_room(act.amount)
+            if act.counts and status == "deposit_not_found" and self.deposits[act.payee].is_closed:
+                status = "created"
+            if (status == "created") != is_allowed:
+                raise Wrong(f"{day}: {act} is answered {status}, with {payer and payer.balance} on the account")
+            if is_allowed:
+                self.moves(act, day)
+            return
+        if status != "created":
+            raise Wrong(f"{day}: {act} is answered {status}")
+
+    def reopen(self, account: int, day: date) -> None:
+        """A month costs once, whatever product asks for it. What lies on the account counts as paid in that day, as where savings
+        go from one French livret to another: its half month earns nothing."""
+        before = self.deposits[account]
+        self.former.append((self.product_of[account], before))
+        product = self.product_of[account] = 201 - account % 2
+        again = Deposit(self.products[product], day, balance=before.balance, limit=before.limit)
+        again.reserved = before.reserved
+        if Fraction(before.terms.get("charges", {}).get("monthly", "0")):
+            again.charged = before.charged
+        self.deposits[account] = again
+
+    def moves(self, act: Act, day: date) -> None:
+        """Money goes from one to the other."""
+        if (payer := self.deposits.get(act.payer)) is not None:
+            payer.movements.append((day, -act.amount))
+            self.paid.append((day, self.transfer, act))
+            if act.payer // 2 == act.payee // 2:
+                payer.moves(-act.amount, day)
+            else:
+                payer.pays(act.amount, day)
+        if (payee := self.deposits.get(act.payee)) is not None:
+            payee.moves(act.amount, day)
+            payee.movements.append((day + act.counts * DAY, act.amount))
+            if act.counts:
+                payee.counts_from(act.amount, day, day + act.counts * DAY)
+
+    def compare(self, books: Books, day: date) -> None:
+        """Each account and deposit, and what the bank's own accounts come to."""
+        ids = [str(account_id(account)) for account in self.deposits]
+        accounts, deposits = books.ask("lookup_accounts", ids=ids), books.ask("lookup_deposits", ids=ids)
+        for (number, known), account, deposit in zip(self.deposits.items(), accounts, deposits, strict=True):
+            balance = int(account["credits_posted"]) - int(account["debits_posted"])
+            told = {"balance": balance, "interest": int(deposit["interest"]), "tax": int(deposit["tax"])}
+            right = {"balance": known.balance, "interest": known.interest - known.cost, "tax": known.tax}
+            same(f"{day}, account {number}, terms {known.terms}", told, right)
+        self.compare_own(books, day)
+
+    def compare_own(self, books: Books, day: date) -> None:
+        """What the bank owes, has earned and has spent: what is earned counts on its day, rounded once for each product."""
+        sums = books.sums(EURO)
+        own = [(self.product_of[account], deposit) for account, deposit in self.deposits.items()] + self.former
+        all_of, payable, receivable = [deposit for _, deposit in own], 0, 0
+        for product in self.products:
+            accrued = [deposit.accrues() for under, deposit in own if under == product]
+            payable += rounded(sum((earned for earned, _ in accrued), Fraction(0)), "down")
+            receivable += rounded(sum((cost for _, cost in accrued), Fraction(0)), "down")
+        right = {
+            TAX_PAYABLE: sum(one.tax for one in all_of),
+            CHARGES: sum(one.charges for one in all_of),
+            PAYABLE: payable,
+            RECEIVABLE: -receivable,
+            INTEREST_EXPENSE: -payable - sum(one.interest for one in all_of),
+            INTEREST_INCOME: receivable + sum(one.cost for one in all_of),
+        }
+        told = {str(code): sums.get(code, 0) for code in right}
+        same(f"{day}, the bank's accounts, products {self.products}", told, {str(code): sum_ for code, sum_ in right.items()})
+
+    def run(self) -> None:
+        """Closes each day by itself and compares; then several at once."""
+        books = Books.of_a_life(self.fen, self.dice, EURO)
+        try:
+            self.open(books)
+            for place, acts in enumerate(self.plan()):
+                day = self.first + place * DAY
+                for act in acts:
+                    self.carry_out(books, act, day)
+                books.ends_day(day)
+                self.sweeps(day)
+                for deposit in self.deposits.values():
+                    deposit.ends_day(day)
+                self.compare(books, day)
+            self.compare_calculation()
+            books.must_be_the_same_in_leaps(EURO)
+        finally:
+            books.close()
+
+    def compare_calculation(self) -> None:
+        """`fen interest` must say the same of a whole life as the books, which reckon period by period."""
+        through = self.first + self.days * DAY
+        for number, known in self.deposits.items():
+            if known.is_closed or known.due or known.opened_on != self.first:
+                continue
+            if (known.taken_back or known.has_waited) and known.terms.get("compounding") == "none":
+                # It is told nothing of payments that were taken back, nor of costs that were booked late.
+                continue
+            moved = [(on, amount) for on, amount in known.movements if amount and on < through]
+            movements = [{"on": str(on), "amount": f"{amount / 100:.2f}"} for on, amount in moved]
+            terms = {key: value for key, value in known.terms.items() if key != "charges"}
+            asked = {"currency": "EUR", "opened_on": str(self.first), "through": str(through), "movements": movements, **terms}
+            done = subprocess.run([self.fen, "interest"], input=json.dumps(asked), capture_output=True, text=True, check=False)
+            if done.returncode:
+                raise Wrong(f"{asked}: {done.stdout} {done.stderr}")
+            told = {"interest": 0, "tax": 0}
+            for one in json.loads(done.stdout)["postings"]:
+                told[one["what"]] += minor(one["amount"]) if one["on"] < str(through) else 0
+            right = {"interest": known.interest - known.cost, "tax": known.tax}
+            same(f"`fen interest` of account {number}, {known.terms}", told, right)
