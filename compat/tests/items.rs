@@ -40,6 +40,7 @@ macro_rules! item {
 
 include!("../0.1.0/items.rs");
 include!("../0.2.0/items.rs");
+include!("../0.3.0/items.rs");
 
 #[test]
 fn all_of_them_compile() {}
