@@ -47,15 +47,15 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
 }
 
-/// The pages at these places: files, or all pages of a folder.
+/// Reads the given files, and all Markdown files in the given directories and their subdirectories.
 fn pages(places: &[&str]) -> Vec<Page> {
     let mut files = Vec::new();
-    for place in places.iter().map(|place| root().join(place)) {
-        if place.is_dir() {
-            let entries = std::fs::read_dir(&place).unwrap().map(|entry| entry.unwrap().path());
-            files.extend(entries.filter(|file| file.extension().is_some_and(|ending| ending == "md")));
-        } else {
-            files.push(place);
+    let mut pending: Vec<PathBuf> = places.iter().map(|place| root().join(place)).collect();
+    while let Some(path) = pending.pop() {
+        if path.is_dir() {
+            pending.extend(std::fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
+        } else if path.extension().is_some_and(|extension| extension == "md") {
+            files.push(path);
         }
     }
     files.sort();

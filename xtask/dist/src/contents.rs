@@ -43,6 +43,11 @@ const FOLDERS: &[(&str, &str)] = &[
     ("ops/dashboards", "usr/share/doc/fen/dashboards"),
     ("ops/runbooks", "usr/share/doc/fen/runbooks"),
     ("docs", "usr/share/doc/fen/docs"),
+    ("docs/concepts", "usr/share/doc/fen/docs/concepts"),
+    ("docs/how-to", "usr/share/doc/fen/docs/how-to"),
+    ("docs/internals", "usr/share/doc/fen/docs/internals"),
+    ("docs/reference", "usr/share/doc/fen/docs/reference"),
+    ("docs/tutorial", "usr/share/doc/fen/docs/tutorial"),
 ];
 
 const COMPLETIONS: &[(&str, &str)] = &[
