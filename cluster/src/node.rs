@@ -13,6 +13,7 @@
 //! | `consoles` | who has logged in to the console, and the audit streams, told between nodes |
 //! | `last_hour`, `payment_latency` | remembers the last hour, for the console |
 //! | `clocks`, `log_notices`, `health`, `certificate_renewal` | watches clocks, peers, groups and certificates |
+//! | `readiness` | decides whether this node should receive traffic |
 //! | `disk_room` | gives leaderships away while the disk is full |
 //! | `identity`, `stale_disk` | which folder and which start this is; keeps a node out that runs on an older copy of its disk |
 //! | `failed_commands` | tells the directory at which commands this node's members fail |
@@ -39,6 +40,7 @@ mod member_check;
 pub(crate) mod payer_texts;
 pub(crate) mod payment_latency;
 mod plan;
+pub(crate) mod readiness;
 pub(crate) mod reconciler;
 pub(crate) mod repair;
 pub mod router;
@@ -133,6 +135,13 @@ impl NodeContext {
             standby: self.standby_status(&directory),
             fence: self.fence_status(),
             takeover: directory.takeover.as_ref().map(|takeover| takeover_status(takeover, directory.term)),
+            log_time: self.router.clocks().log_time().latest().max(self.router.clocks().shown()),
+            standbys: self.standby_reports(),
+            split: directory.shard_split.as_ref().map(|split| wire::SplitStatus {
+                shard: split.shard.group,
+                parent: split.parent,
+                blocks_customers: split.let_go_at.is_some(),
+            }),
         }
     }
 

@@ -7,7 +7,15 @@ use crate::{Client, ClientFault, MESSAGE_BYTES_MAX, wire};
 impl Client {
     /// The standby site of this name takes over. Where grants are in force, it is refused until a second person asks for the same.
     pub fn promote(&self, site: &str) -> ClientFuture<'_, ()> {
-        let message = wire::PromoteRequest { site: site.to_owned() };
+        self.send_promote(wire::PromoteRequest { site: site.to_owned(), accept_data_loss: false })
+    }
+
+    /// Like [`Client::promote`], but the standby takes over even if it knows that it lacks data: see `StandbyStatus::data_loss`.
+    pub fn promote_accepting_data_loss(&self, site: &str) -> ClientFuture<'_, ()> {
+        self.send_promote(wire::PromoteRequest { site: site.to_owned(), accept_data_loss: true })
+    }
+
+    fn send_promote(&self, message: wire::PromoteRequest) -> ClientFuture<'_, ()> {
         Box::pin(async move {
             let ask = |channel| {
                 let message = message.clone();

@@ -57,6 +57,7 @@ impl Standing {
 
 fn of(told: &Standing) -> Vec<Problem> {
     let mut troubles: Vec<Problem> = told.groups.iter().filter_map(|group| standstill(told, group)).collect();
+    troubles.extend(blocking_split(told));
     if told.has_left {
         troubles.push(Problem::new(
             format!("node {} has left the cluster: what it says of the others is old", told.reply.node),
@@ -91,7 +92,31 @@ fn of(told: &Standing) -> Vec<Problem> {
     }
     archives(told, &mut troubles);
     troubles.extend(sites(told));
+    troubles.extend(stalled_standbys(told));
     troubles
+}
+
+/// A shard split in the phase in which the customers that move cannot pay.
+fn blocking_split(standing: &Standing) -> Option<Problem> {
+    let split = standing.reply.split.as_ref().filter(|split| split.blocks_customers)?;
+    Some(Problem::new(
+        format!(
+            "customers that move from {} to {} cannot pay until the split completes",
+            name(split.parent),
+            name(split.shard)
+        ),
+        "this normally takes seconds; if a node of the new shard is down, start it or run fen cluster replace-node",
+    ))
+}
+
+/// This site's standbys that report an error.
+fn stalled_standbys(standing: &Standing) -> impl Iterator<Item = Problem> {
+    standing.reply.standbys.iter().filter(|standby| !standby.fault.is_empty()).map(|standby| {
+        Problem::new(
+            format!("standby {} cannot follow this site: {}", standby.site, standby.fault),
+            "a failover would lose data: ops/runbooks/FenStandbyBehind.md",
+        )
+    })
 }
 
 /// A standby that does not follow, and a site whose place was taken.
@@ -209,11 +234,20 @@ fn archives(told: &Standing, troubles: &mut Vec<Problem>) {
     let mut all: BTreeMap<u32, &wire::ArchiveHealth> = BTreeMap::new();
     for archive in told.healths.iter().flat_map(|health| &health.archives) {
         let known = all.entry(archive.group).or_insert(archive);
-        if archive.behind_ms < known.behind_ms {
+        if (!archive.is_diverged, archive.behind_ms) < (!known.is_diverged, known.behind_ms) {
             *known = archive;
         }
     }
-    for archive in all.into_values().filter(|archive| archive.behind_ms > ARCHIVE_BEHIND_MS) {
+    for archive in
+        all.into_values().filter(|archive| archive.is_diverged || archive.behind_ms > ARCHIVE_BEHIND_MS)
+    {
+        if archive.is_diverged {
+            troubles.push(Problem::new(
+                format!("{}: its log is not archived: {}", name(archive.group), archive.fault),
+                "acknowledged payments may be missing from this cluster: ops/runbooks/FenArchiveBehind.md",
+            ));
+            continue;
+        }
         let why = if archive.fault.is_empty() { String::new() } else { format!(": {}", archive.fault) };
         troubles.push(Problem::new(
             format!("{}: its log archive is {} s behind{why}", name(archive.group), archive.behind_ms / 1_000),
@@ -398,7 +432,8 @@ mod tests {
     #[test]
     fn an_archive_is_behind_where_every_member_says_so() {
         let archived = |node, behind_ms, fault: &str| {
-            let archive = wire::ArchiveHealth { group: 1, behind_ms, fault: fault.to_owned() };
+            let archive =
+                wire::ArchiveHealth { group: 1, behind_ms, fault: fault.to_owned(), is_diverged: false };
             wire::HealthReply { archives: vec![archive], ..health(node, "") }
         };
         let groups = [group(1, 1)];

@@ -34,6 +34,12 @@ pub struct Standby {
     /// Since when it is taking over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) promoted_at: Option<u64>,
+    /// Whether the request in `asked` accepts data loss.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    asked_with_data_loss: bool,
+    /// Whether the promotion may complete although data is known to be missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) accepts_data_loss: bool,
 }
 
 impl Standby {
@@ -44,7 +50,22 @@ impl Standby {
         (places, reached): (BTreeMap<u32, u64>, u64),
     ) -> Self {
         let (site, cluster) = (site.to_owned(), cluster.to_owned());
-        Self { site, cluster, archive, places, reached, asked: None, promoted_at: None }
+        Self {
+            site,
+            cluster,
+            archive,
+            places,
+            reached,
+            asked: None,
+            promoted_at: None,
+            asked_with_data_loss: false,
+            accepts_data_loss: false,
+        }
+    }
+
+    /// Whether a promotion is approved; with `accept_data_loss`, one that may lose data.
+    pub(crate) fn is_promoted(&self, accept_data_loss: bool) -> bool {
+        self.promoted_at.is_some() && (self.accepts_data_loss || !accept_data_loss)
     }
 }
 
@@ -70,9 +91,12 @@ pub struct Takeover {
     pub at: u64,
     /// Where that cluster's feed goes on.
     pub feed: String,
-    /// Why no fence could be put into that cluster's log archive; empty where one was.
+    /// Why that cluster may still accept writes; empty if it confirmed the fence.
     #[serde(default)]
     pub fence_fault: String,
+    /// The log time at which that cluster stopped, if it confirmed the fence before the takeover.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopped_at: Option<u64>,
 }
 
 /// An entry of the followed directory's log.
@@ -105,6 +129,9 @@ pub enum SiteChange {
         by: Option<Principal>,
         /// In milliseconds since 1970.
         at: u64,
+        /// Whether to take over although data is known to be missing.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        accept_data_loss: bool,
     },
     /// It has taken over: all shards serve.
     TakenOver {
@@ -113,6 +140,9 @@ pub enum SiteChange {
         /// See [`Takeover::fence_fault`].
         #[serde(default)]
         fence_fault: String,
+        /// See [`Takeover::stopped_at`].
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        stopped_at: Option<u64>,
     },
     /// This site is shut out.
     Fence(SiteFence),
@@ -184,11 +214,11 @@ impl Directory {
     pub(super) fn change_site(&mut self, change: SiteChange) -> Result<(), String> {
         match change {
             SiteChange::Followed { .. } => Err("only a standby follows".to_owned()),
-            SiteChange::Promote { by, at } => self.promote(by, at),
-            SiteChange::TakenOver { feed, fence_fault } => {
+            SiteChange::Promote { by, at, accept_data_loss } => self.promote(by, at, accept_data_loss),
+            SiteChange::TakenOver { feed, fence_fault, stopped_at } => {
                 if let Some(Standby { site, cluster, reached: at, .. }) = self.standby.take() {
                     self.term += 1;
-                    self.takeover = Some(Takeover { site, cluster, at, feed, fence_fault });
+                    self.takeover = Some(Takeover { site, cluster, at, feed, fence_fault, stopped_at });
                 }
                 Ok(())
             }
@@ -205,13 +235,14 @@ impl Directory {
         }
     }
 
-    fn promote(&mut self, by: Option<Principal>, at: u64) -> Result<(), String> {
+    fn promote(&mut self, by: Option<Principal>, at: u64, accept_data_loss: bool) -> Result<(), String> {
         let is_closed = self.access.mode() == Mode::Closed;
         let standby =
             self.standby.as_mut().ok_or("this site is no standby: there is nothing to take over")?;
-        if standby.promoted_at.is_some() {
+        if standby.is_promoted(accept_data_loss) {
             return Ok(());
         }
+        let mut is_loss_approved = accept_data_loss;
         if is_closed {
             let who = by.as_ref().ok_or("say who you are: grants are in force")?;
             self.access.judge(Some(who), Operation::SwitchSites).map_err(|refusal| refusal.to_string())?;
@@ -219,14 +250,18 @@ impl Directory {
             let waits = standby.asked.as_ref().filter(|(_, since)| at.saturating_sub(*since) < ASKED_FOR_MS);
             let is_second = waits
                 .is_some_and(|(first, _)| first.as_ref().is_some_and(|first| person(first) != person(who)));
+            // Data loss needs the approval of both operators, too.
+            is_loss_approved &= is_second && standby.asked_with_data_loss;
+            if waits.is_none() || is_second {
+                standby.asked = Some((by, at));
+            }
+            standby.asked_with_data_loss = accept_data_loss;
             if !is_second {
-                if waits.is_none() {
-                    standby.asked = Some((by, at));
-                }
                 return Ok(());
             }
         }
-        standby.promoted_at = Some(at);
+        standby.promoted_at.get_or_insert(at);
+        standby.accepts_data_loss = is_loss_approved;
         Ok(())
     }
 }
@@ -261,10 +296,14 @@ mod tests {
     fn one_person_is_enough_where_nobody_has_a_role_and_two_are_needed_where_they_have() {
         let mut open = standby();
         assert!(open.serves_nobody().unwrap().contains("is a standby"));
-        open.change_site(SiteChange::Promote { by: None, at: 5 }).unwrap();
+        open.change_site(SiteChange::Promote { by: None, at: 5, accept_data_loss: false }).unwrap();
         assert!(open.serves_nobody().unwrap().contains("taking over"));
-        open.change_site(SiteChange::TakenOver { feed: "1:1.1.1".into(), fence_fault: String::new() })
-            .unwrap();
+        open.change_site(SiteChange::TakenOver {
+            feed: "1:1.1.1".into(),
+            fence_fault: String::new(),
+            stopped_at: None,
+        })
+        .unwrap();
         assert_eq!((open.serves_nobody(), open.term), (None, 1));
         assert_eq!(open.takeover.as_ref().map(|takeover| takeover.at), Some(70));
 
@@ -286,7 +325,7 @@ mod tests {
         }
         closed.access.change(AccessChange::Close { by: who("chen"), at: 2 }).unwrap();
         let ask = |directory: &mut Directory, name: &str, at| {
-            directory.change_site(SiteChange::Promote { by: Some(who(name)), at })
+            directory.change_site(SiteChange::Promote { by: Some(who(name)), at, accept_data_loss: false })
         };
         assert!(ask(&mut closed, "chen", 5).is_err(), "he runs no nodes");
         for at in [6, 7, 8 + ASKED_FOR_MS] {
@@ -295,6 +334,12 @@ mod tests {
         }
         ask(&mut closed, "wang", 9 + ASKED_FOR_MS).unwrap();
         assert!(closed.standby.as_ref().unwrap().promoted_at.is_some());
+
+        for (name, is_approved) in [("li", false), ("li", false), ("wang", true)] {
+            let (by, at) = (Some(who(name)), 10 + ASKED_FOR_MS);
+            closed.change_site(SiteChange::Promote { by, at, accept_data_loss: true }).unwrap();
+            assert_eq!(closed.standby.as_ref().unwrap().accepts_data_loss, is_approved, "after {name}");
+        }
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::config::{ClientLimits, Config};
 use crate::fault::NodeFault;
 use crate::gateway::console::{Entrance, NodeHost};
 use crate::gateway::{Gateway, admission, metrics_page, rest};
-use crate::node::{NodeContext, health};
+use crate::node::{NodeContext, readiness};
 use crate::traces;
 use axum::Router;
 use axum::extract::{MatchedPath, Request};
@@ -244,7 +244,7 @@ impl Watchers {
 
     /// Whether it should get traffic.
     async fn readiness(&self) -> Response {
-        let reasons = health::not_ready(&self.office).await;
+        let reasons = readiness::not_ready(&self.office).await;
         if reasons.is_empty() {
             return "ready\n".into_response();
         }

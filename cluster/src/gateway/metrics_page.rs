@@ -142,6 +142,13 @@ pub(crate) async fn text(office: &NodeContext) -> String {
     of_shards(office, &mut gauges);
     of_health(office, &mut gauges).await;
     super::sites::figures(office, &mut gauges);
+    let is_blocking =
+        office.router.directory().shard_split.as_ref().is_some_and(|split| split.let_go_at.is_some());
+    gauges.one(
+        "fen_split_blocks_customers",
+        "1 while a shard split blocks the customers that move",
+        u8::from(is_blocking),
+    );
     of_crossings(office, &mut gauges).await;
     gauges.text
 }

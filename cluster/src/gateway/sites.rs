@@ -77,9 +77,12 @@ impl Gateway {
             return Err(Status::invalid_argument(reason));
         }
         let by = Caller::current().and_then(|caller| caller.who.clone());
-        self.change_site(SiteChange::Promote { by, at: self.now_ms() }, call).await.map_err(status)?;
+        let accept_data_loss = asked.accept_data_loss;
+        self.change_site(SiteChange::Promote { by, at: self.now_ms(), accept_data_loss }, call)
+            .await
+            .map_err(status)?;
         let directory = self.office.router.directory();
-        let waits = directory.standby.as_ref().is_some_and(|standby| standby.promoted_at.is_none());
+        let waits = directory.standby.as_ref().is_some_and(|standby| !standby.is_promoted(accept_data_loss));
         if waits && directory.access.mode() == Mode::Closed {
             return Err(Status::permission_denied(
                 "it waits for a second person: they give the same command within an hour",
@@ -117,7 +120,7 @@ impl Gateway {
         let mut pages = self.feed(&asked)?;
         let mut reply = wire::LostReply::default();
         let mut records: BTreeMap<TransferId, Transfer> = BTreeMap::new();
-        while !reply.is_end && records.len() + reply.accounts.len() < LOST_AT_ONCE {
+        while !reply.is_end && records.len() + reply.accounts.len() + reply.expired.len() < LOST_AT_ONCE {
             let Some(page) = pages.recv().await.transpose()? else { return Err(super::unreadable()) };
             (reply.position, reply.is_end) = (page.position, page.is_end);
             for change in page.changes {
@@ -130,8 +133,9 @@ impl Gateway {
                         }
                     }
                     Some(What::Applied(_)) => reply.others += 1,
-                    // Time does the same on the other site, and a refusal is none to be sent again.
-                    Some(What::Expired(_) | What::Burned(_)) | None => {}
+                    Some(What::Expired(record)) => reply.expired.extend(record.pending_id),
+                    // A rejected transfer must not be resubmitted.
+                    Some(What::Burned(_)) | None => {}
                 }
             }
         }

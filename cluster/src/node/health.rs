@@ -1,6 +1,6 @@
 //! Whether the cluster can do its work now, as this node finds it: each group is asked to commit something.
 //!
-//! That one question is behind `/readyz`, the figures that alerts ask for, and `fen cluster status`. What a node has heard of a leader
+//! That one question is behind `/readyz` (`readiness.rs`), the figures that alerts ask for, and `fen cluster status`. What a node has heard of a leader
 //! says little: a leader may have lost its majority a moment ago, or wait for room on a disk. So a shard commits an entry that only lets
 //! time pass, and the directory confirms its leader with a majority. Asked by many, it is done once a second.
 
@@ -12,7 +12,7 @@ use crate::node::NodeContext;
 use crate::node::log_archive::{ArchiveStatus, Archiver};
 use crate::shard::kind;
 use bytes::Bytes;
-use fen_api::standing::{has_stopped, name};
+use fen_api::standing::has_stopped;
 use fen_api::wire;
 use fen_net::Credentials;
 use fen_raft::GroupId;
@@ -170,6 +170,7 @@ impl NodeContext {
             group,
             behind_ms: u64::try_from(standing.behind().as_millis()).unwrap_or(u64::MAX),
             fault: standing.fault,
+            is_diverged: standing.is_diverged,
         };
         standing.into_iter().map(health).collect()
     }
@@ -229,21 +230,4 @@ pub(crate) fn memory_bytes() -> u64 {
     let text = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     let pages = text.split_whitespace().nth(1).and_then(|pages| pages.parse::<u64>().ok());
     pages.unwrap_or(0).saturating_mul(PAGE_BYTES)
-}
-
-/// Why a node should get no traffic at the moment; nothing where it should.
-pub(crate) async fn not_ready(office: &NodeContext) -> Vec<String> {
-    let mut reasons = Vec::new();
-    let directory = office.router.directory();
-    if !directory.is_founded() {
-        reasons.push(office.not_founded());
-    } else if !directory.nodes.contains_key(&office.node.0) {
-        reasons.push("this node was removed from the cluster: stop it".to_owned());
-    }
-    reasons.extend(office.router.fence().map(|fence| fence.words()));
-    let health = office.health().await;
-    let broken = health.groups.iter().filter(|group| !group.fault.is_empty());
-    reasons.extend(broken.map(|group| format!("{} cannot commit: {}", name(group.group), group.fault)));
-    reasons.extend(health.refusals);
-    reasons
 }

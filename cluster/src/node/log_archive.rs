@@ -4,6 +4,8 @@
 //! <directory>/<cluster, 32 hex digits>/<group>/
 //!     <shelf>/<first>-<last>.log   stretches of the log, see `fen_store::log_archive`
 //!     reached                      how far the log is known
+//!     diverged                     written when the group's log stops matching the archive, see `continuity.rs`
+//!     interval                     in the directory's folder only: `every_seconds`
 //!     catalogue                    which stretches lie on shelves that are full; made again where it is missing
 //! ```
 //! Together with a backup it restores all shards to any moment after that (`backup/until.rs`). A standby cluster elsewhere would read the
@@ -12,19 +14,26 @@
 //! **Invariants.** Only what a majority has is archived. Where a file ends follows from the log alone (`stretches.rs`), and so do its bytes:
 //! so members need not agree on who writes. The leader does; where it does not for a while, the others do (`archiver.rs`). A log is not
 //! cut before it was archived, up to a limit of disk (`[archive] log_mb_max`), and nobody who pays ever waits for any of it. Small files are
-//! merged (`merging.rs`).
+//! merged (`merging.rs`). Files form a hash chain that every reader verifies (`chain.rs`), and a node appends only to an archive that holds
+//! its own history (`continuity.rs`).
 //!
 //! Deliberately absent: encryption, and removing old files by itself: `fen cluster archive` says which are older than every backup.
 
 mod archiver;
 mod catalogue;
+mod chain;
+mod continuity;
 mod folder;
+mod interval;
 mod merging;
 mod stretches;
 
 pub(crate) use archiver::{ArchiveStatus, Archiver};
 pub(crate) use catalogue::{Catalogue, Reached, path_of};
+pub(crate) use chain::Chain;
+pub(crate) use continuity::has_diverged;
 pub(crate) use folder::{list, read_file};
+pub(crate) use interval::interval;
 pub(crate) use merging::read;
 
 use crate::{directory, entry_batch};

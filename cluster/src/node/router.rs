@@ -168,6 +168,22 @@ impl Router {
         Ok(self.directory())
     }
 
+    /// Waits until this node's replica of a group has applied everything that the leader has committed by now.
+    pub(crate) async fn await_local_replica(
+        &self,
+        group: GroupId,
+        timeout: Duration,
+    ) -> Result<(), ServeFault> {
+        let deadline = Instant::now() + timeout;
+        if group == GroupId::DIRECTORY {
+            return self.directory_now(deadline).await.map(drop);
+        }
+        let proposer =
+            self.proposer(group).ok_or_else(|| ServeFault::Unavailable("it is not open yet".to_owned()))?;
+        let response = self.ask(group, &Ask::ReadIndex, deadline).await?;
+        catch_up(proposer.group(), &response.bytes, deadline.saturating_duration_since(Instant::now())).await
+    }
+
     /// A shard is not served on this node any more; its log and its books stay where they are.
     pub fn remove(&self, group: GroupId) -> Option<Proposer> {
         self.proposers.write().unwrap_or_else(PoisonError::into_inner).remove(&group)

@@ -3,11 +3,14 @@
 //! ```text
 //! <archive>/<cluster>/fence      which site takes the cluster's place: from then on its nodes serve nobody
 //! <archive>/<cluster>/stopped    up to which log time that cluster has done anything, once it serves nobody
+//! <archive>/<cluster>/standbys/  each standby's progress, see `progress.rs`
 //! ```
 //! | module | does |
 //! |---|---|
 //! | `follower` | on the node that leads a standby's directory: enters what was archived into the standby's own logs, and takes over |
 //! | `source_log` | reads one group's archived log, and cuts it at a moment |
+//! | `promotion` | decides when a promoted standby may take over |
+//! | `progress` | reports a standby's progress to the primary |
 //! | `status` | tells of both |
 //! | `fence` | on every node: looks whether another site takes this one's place |
 //!
@@ -16,6 +19,8 @@
 
 pub(crate) mod fence;
 pub(crate) mod follower;
+mod progress;
+mod promotion;
 mod source_log;
 pub(crate) mod status;
 
@@ -24,8 +29,9 @@ use crate::directory::SiteFence;
 use crate::environment::Environment;
 use fence::FenceWatch;
 use follower::Follower;
+use progress::Progress;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 /// What a node knows of two sites beside its directory.
@@ -37,6 +43,12 @@ pub(crate) struct SiteState {
     fault: Mutex<String>,
     /// Up to which log time this site has done anything, once it serves nobody.
     stopped_at: AtomicU64,
+    /// Whether this node has verified that every shard rejects writes.
+    is_fence_confirmed: AtomicBool,
+    /// Why a promotion would have to accept data loss; empty if there is no known reason.
+    data_loss: Mutex<String>,
+    /// The latest reports of this site's standbys.
+    standbys: Mutex<Vec<Progress>>,
 }
 
 impl SiteState {
@@ -58,6 +70,26 @@ impl SiteState {
         *self.fault.lock().unwrap_or_else(PoisonError::into_inner) = fault;
     }
 
+    fn data_loss(&self) -> String {
+        self.data_loss.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn set_data_loss(&self, reason: String) {
+        *self.data_loss.lock().unwrap_or_else(PoisonError::into_inner) = reason;
+    }
+
+    fn standbys(&self) -> Vec<Progress> {
+        self.standbys.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn set_standbys(&self, standbys: Vec<Progress>) {
+        *self.standbys.lock().unwrap_or_else(PoisonError::into_inner) = standbys;
+    }
+
+    fn is_fence_confirmed(&self) -> bool {
+        self.is_fence_confirmed.load(Ordering::Relaxed)
+    }
+
     /// See [`fence`].
     pub(crate) fn stopped_at(&self) -> u64 {
         self.stopped_at.load(Ordering::Relaxed)
@@ -71,11 +103,12 @@ pub(crate) async fn begin(
     cluster: u128,
 ) -> impl Future<Output = ()> + Send + use<> {
     let (executor, archive) = (environment.executor.clone(), environment.archive.clone());
+    let reports = progress::collect(router.clone(), executor.clone(), cluster, archive.clone());
     let fence = FenceWatch::new(router.clone(), executor.clone(), (cluster, archive));
     fence.look_first().await;
     let follower = Follower::new(router, executor, environment.followed_archive.clone());
     async move {
-        tokio::join!(fence.work(), follower.work());
+        tokio::join!(fence.work(), follower.work(), reports);
     }
 }
 

@@ -52,8 +52,8 @@ enum Command {
     Restore(backup::Restore),
     Archive(archive::Archive),
     Follow(sites::Follow),
-    Promote(sites::Promote),
-    Fence(sites::Fence),
+    Promote(sites::promote::Promote),
+    Fence(sites::fence::Fence),
 }
 
 /// Create a cluster from running nodes. Safe to repeat.
@@ -343,8 +343,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Restore(asked) => backup::restore(asked, json)?,
         Command::Archive(asked) => archive::show(asked, json)?,
         Command::Follow(asked) => sites::follow(asked, json)?,
-        Command::Promote(asked) => sites::promote(asked, json)?,
-        Command::Fence(asked) => return sites::fence(asked, json),
+        Command::Promote(asked) => sites::promote::run(asked, json)?,
+        Command::Fence(asked) => return sites::fence::run(asked, json),
     }
     Ok(Exit::Done)
 }

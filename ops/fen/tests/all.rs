@@ -31,6 +31,7 @@ mod membership;
 mod nodes;
 mod paper;
 mod proof;
+mod recovery;
 mod reports;
 mod rest;
 mod rights;

@@ -308,10 +308,15 @@ class Trial:
 
     def promote(self, site: Site) -> None:
         """Two operators agree on it."""
-        first = site.order("cluster", "promote", "--confirm", site.name, by="li")
+        words = ["cluster", "promote", "--confirm", site.name]
+        first = site.order(*words, by="li")
+        if not self.other(site).processes and "--accept-data-loss" in first.stderr:
+            # The link failed in the middle of a copy, and the missing file is lost with the other site.
+            words.append("--accept-data-loss")
+            first = site.order(*words, by="li")
         if first.returncode == 0 or "second person" not in first.stderr:
             raise SystemExit(f"one person alone: {first.stdout}{first.stderr}")
-        site.must("cluster", "promote", "--confirm", site.name, by="wang")
+        site.must(*words, by="wang")
 
     def lost(self, site: Site) -> set[int]:
         """What a site that is shut out says was lost with it."""
@@ -439,7 +444,7 @@ def go_home(trial: Trial) -> None:
     payers = trial.pay()
     trial.follow(south)
     fenced_at = time.time()
-    north.must("cluster", "fence", "--confirm", north.status()["cluster"])
+    north.must("cluster", "fence", "--confirm", north.status()["cluster"], "--successor", south.address)
     trial.promote(south)
     until("customers are served", lambda: trial.served_at(south, fenced_at) < float("inf"))
     time.sleep(3)

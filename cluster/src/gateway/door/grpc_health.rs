@@ -1,6 +1,6 @@
 //! gRPC's standard health service, for load balancers and watchers that know nothing of Fen: the answer is that of `/readyz`.
 
-use crate::node::{NodeContext, health};
+use crate::node::{NodeContext, readiness};
 use fen_api::wire::{batches_server, cluster_server, history_server, ledger_server};
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use std::sync::Arc;
@@ -26,7 +26,7 @@ const SERVICES: [&str; 5] = [
 pub(super) struct HealthService(pub(super) Arc<NodeContext>);
 
 async fn now(office: &NodeContext) -> i32 {
-    let is_ready = health::not_ready(office).await.is_empty();
+    let is_ready = readiness::not_ready(office).await.is_empty();
     (if is_ready { ServingStatus::Serving } else { ServingStatus::NotServing }).into()
 }
 

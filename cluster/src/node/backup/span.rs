@@ -1,10 +1,12 @@
 //! Which moments a folder of backups and a log archive restore to, and which of the archive's files no backup needs.
 
-use super::until::{Moment, archive_disk, known_until, starts};
+use super::until::{ArchivedLog, Moment, Start, archive_disk, starts, verify_file};
 use super::{BackupFault, Folder};
-use crate::node::log_archive::Catalogue;
-use fen_store::log_archive::Owner;
-use std::collections::BTreeMap;
+use crate::node::log_archive::{Catalogue, Chain, Reached, has_diverged};
+use fen_raft::GroupId;
+use fen_store::disk::Disk;
+use fen_store::log_archive::{Owner, Stretch};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// What there is.
@@ -22,6 +24,45 @@ pub struct RestorableSpan {
     pub old_bytes: u64,
     /// Files that cannot be read, and why.
     pub damaged: Vec<String>,
+    /// The groups whose log no longer continues the archive.
+    pub diverged: Vec<u32>,
+    /// Whether the old files were removed. They are kept if the archive has diverged or fails verification.
+    pub is_removed: bool,
+}
+
+/// Verifies the files that follow each backup. Files that several backups share are read once.
+#[derive(Default)]
+struct Verifier {
+    /// The files that are known to continue the file before them, by group.
+    linked: BTreeSet<(u32, Stretch)>,
+    errors: BTreeSet<String>,
+}
+
+impl Verifier {
+    /// The log time before which one group can be restored from a backup.
+    fn restorable_until(&mut self, disk: &dyn Disk, owner: Owner, start: Start) -> Result<u64, BackupFault> {
+        let log = ArchivedLog::find(disk, owner, start)?;
+        let mut chain = Chain::after(GroupId(owner.group), start.index, start.latest);
+        let mut until = start.latest;
+        for file in log.anchor.iter().chain(&log.files) {
+            let touches_backup = file.first <= start.index + 1;
+            if touches_backup || !self.linked.contains(&(owner.group, *file)) {
+                match verify_file(disk, owner, &mut chain, file) {
+                    Ok(()) if touches_backup => {}
+                    Ok(()) => {
+                        self.linked.insert((owner.group, *file));
+                    }
+                    Err(BackupFault::Refused(reason)) => {
+                        self.errors.insert(reason);
+                        return Ok(until);
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+            until = until.max(file.time);
+        }
+        Ok(log.until)
+    }
 }
 
 /// Looks at the backups in `folder` of the cluster that was backed up last, and at its archive; with `removes`, files that are older than
@@ -41,16 +82,18 @@ pub fn span(folder: impl Into<Folder>, archive: &Path, removes: bool) -> Result<
     })?;
     let disk = archive_disk(archive)?;
     let mut span = RestorableSpan::default();
-    // The first entry of each group's log that some backup needs.
+    let mut verifier = Verifier::default();
+    // The first entry of each group's log that some backup needs. That includes its own last entry, which ties it to the archive.
     let mut needed: BTreeMap<u32, u64> = BTreeMap::new();
     for manifest in manifests.iter().filter(|manifest| manifest.cluster == cluster) {
         let Some(starts) = starts(&folder, manifest)? else { continue };
         let (mut from, mut until) = (0, u64::MAX);
         for (group, start) in &starts {
-            let first = needed.entry(*group).or_insert(start.index + 1);
-            *first = (*first).min(start.index + 1);
+            let first = needed.entry(*group).or_insert(start.index);
+            *first = (*first).min(start.index);
             from = from.max(start.latest);
-            until = until.min(known_until(&disk, Owner { cluster: id, group: *group }, *start)?.0);
+            until =
+                until.min(verifier.restorable_until(&disk, Owner { cluster: id, group: *group }, *start)?);
         }
         span.add((from, until.saturating_sub(1).max(from)));
     }
@@ -60,6 +103,14 @@ pub fn span(folder: impl Into<Folder>, archive: &Path, removes: bool) -> Result<
             folder.path.display()
         )));
     }
+    for group in needed.keys() {
+        let owner = Owner { cluster: id, group: *group };
+        if has_diverged(&disk, owner, Reached::read(&disk, owner)?.map_or(0, |reached| reached.next))? {
+            span.diverged.push(*group);
+        }
+    }
+    // Files are obsolete only if the backups are of their history.
+    span.is_removed = removes && span.diverged.is_empty() && verifier.errors.is_empty();
     for (group, first) in needed {
         let owner = Owner { cluster: id, group };
         let mut catalogue = Catalogue::open(&disk, owner)?;
@@ -69,10 +120,11 @@ pub fn span(folder: impl Into<Folder>, archive: &Path, removes: bool) -> Result<
             (span.old_files, span.old_bytes) = (span.old_files + old, span.old_bytes + old * stretch.bytes);
         }
         span.damaged.append(&mut catalogue.damaged);
-        if removes {
+        if span.is_removed {
             catalogue.remove_before(&disk, owner, first, u64::from(std::process::id()) << 32)?;
         }
     }
+    span.damaged.extend(verifier.errors);
     Ok(span)
 }
 

@@ -3,13 +3,14 @@
 //! Of each log that part is applied which belongs to the moment (`log_time.rs`): all shards and the directory as they were, and with each
 //! step of a transfer the steps before it. What was on its way then goes on when the nodes are started.
 //!
-//! **Invariants.** Before anything is written it is known that no log has a gap up to the moment. Where a backup or a log is of a release
+//! **Invariants.** Before anything is written it is known that no log has a gap up to the moment, and that the backup and all files are
+//! of one history. Where a backup or a log is of a release
 //! that did not know log times, or a shard was added behind the backup, that is refused with what helps.
 
 use super::{BackupFault, Folder, Manifest, at};
 use crate::directory::KeptDirectory;
 use crate::log_time::{self, Cut};
-use crate::node::log_archive::{self, Catalogue, Reached, log_time_of};
+use crate::node::log_archive::{self, Catalogue, Chain, Reached, log_time_of};
 use crate::shard::passed_over::{FailedCommand, ShardFailures};
 use crate::shard::shard_folder::ShardFolder;
 use crate::shard::snapshot::Contents;
@@ -155,17 +156,42 @@ pub(super) struct Logs {
     parts: BTreeMap<u32, GroupStretch>,
 }
 
-/// Up to which moment a log is known without a gap; before it, every moment can be restored.
-pub(super) fn known_until(
+/// The archived log of one group after a backup, up to the first gap.
+pub(super) struct ArchivedLog {
+    /// Every earlier point in time can be restored, provided that the files are of the backup's history.
+    pub(super) until: u64,
+    /// The file that ends exactly at the backup's last entry. It is needed only to verify the history.
+    pub(super) anchor: Option<Stretch>,
+    /// The files with the entries after the backup.
+    pub(super) files: Vec<Stretch>,
+}
+
+impl ArchivedLog {
+    pub(super) fn find(disk: &dyn Disk, owner: Owner, start: Start) -> Result<Self, BackupFault> {
+        let catalogue = Catalogue::open(disk, owner)?;
+        let files = catalogue.from(start.index + 1);
+        let anchor = catalogue.stretches().iter().rfind(|file| file.last == start.index).copied();
+        let next = files.last().map_or(start.index, |file| file.last) + 1;
+        let latest = files.iter().map(|file| file.time).fold(start.latest, u64::max);
+        let reached =
+            Reached::read(disk, owner)?.filter(|reached| reached.applies_at(next, !files.is_empty()));
+        Ok(Self { until: reached.map_or(latest, |reached| latest.max(reached.time)), anchor, files })
+    }
+}
+
+/// Reads a file and verifies that it continues `chain`.
+pub(super) fn verify_file(
     disk: &dyn Disk,
     owner: Owner,
-    start: Start,
-) -> Result<(u64, Vec<Stretch>), BackupFault> {
-    let files = Catalogue::open(disk, owner)?.from(start.index + 1);
-    let next = files.last().map_or(start.index, |file| file.last) + 1;
-    let latest = files.iter().map(|file| file.time).fold(start.latest, u64::max);
-    let reached = Reached::read(disk, owner)?.filter(|reached| reached.next <= next);
-    Ok((reached.map_or(latest, |reached| latest.max(reached.time)), files))
+    chain: &mut Chain,
+    file: &Stretch,
+) -> Result<(), BackupFault> {
+    chain.extend(&log_archive::read(disk, owner, file)?).map_err(|error| {
+        refused(format!(
+            "{}: {error}; restore an earlier point in time, or use a backup and an archive of the same history",
+            log_archive::path_of(owner, file).display()
+        ))
+    })
 }
 
 impl Logs {
@@ -185,10 +211,10 @@ impl Logs {
         let logs = Self { disk, cluster, parts: BTreeMap::new() };
         let mut known = BTreeMap::new();
         for (group, start) in &starts {
-            known.insert(*group, known_until(&*logs.disk, logs.owner(*group), *start)?);
+            known.insert(*group, ArchivedLog::find(&*logs.disk, logs.owner(*group), *start)?);
         }
-        let first_to_end = known.iter().min_by_key(|(_, (until, _))| *until);
-        if let Some((group, (end, _))) = first_to_end.filter(|(_, (end, _))| *end <= until) {
+        let first_to_end = known.iter().map(|(group, log)| (group, log.until)).min_by_key(|(_, end)| *end);
+        if let Some((group, end)) = first_to_end.filter(|(_, end)| *end <= until) {
             return Err(refused(format!(
                 "{}: the log of {} ends at {}, so no later moment can be restored",
                 moment.archive.display(),
@@ -197,8 +223,13 @@ impl Logs {
             )));
         }
         let mut parts = BTreeMap::new();
-        for (group, (_, files)) in known {
-            parts.insert(group, logs.part(group, starts[&group], files, until)?);
+        for (group, log) in known {
+            let part = logs.part(group, starts[&group], log.files, until)?;
+            let mut chain = Chain::after(GroupId(group), part.start.index, part.start.latest);
+            for file in log.anchor.iter().chain(&part.files) {
+                verify_file(&*logs.disk, logs.owner(group), &mut chain, file)?;
+            }
+            parts.insert(group, part);
         }
         Ok(Self { parts, ..logs })
     }
@@ -238,7 +269,7 @@ impl Logs {
     }
 
     fn read(&self, group: u32, file: &Stretch) -> Result<Vec<Committed>, BackupFault> {
-        Ok(log_archive::read(&*self.disk, self.owner(group), file)?)
+        Ok(log_archive::read(&*self.disk, self.owner(group), file)?.entries)
     }
 
     /// What a group's machine is to apply, file by file.

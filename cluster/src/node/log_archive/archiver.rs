@@ -6,6 +6,9 @@
 //! **Invariants.** It keeps nothing that is not in the log or the archive, so it begins anew after every start and every election. What
 //! fails is noted, counted, and tried again in the next round; logs are kept meanwhile, up to their limit.
 
+use super::chain::digest;
+use super::continuity::{self, ArchiveEnd, Continuity};
+use super::interval;
 use super::merging::merge_behind;
 use super::stretches::{Seen, next_file};
 use super::{Catalogue, Reached, filed, folder_of, path_of};
@@ -24,6 +27,7 @@ use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveFault, Owner, Stretch};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -47,6 +51,8 @@ pub(crate) struct ArchiveStatus {
     since: Option<Instant>,
     /// Why the last round failed; empty where it did not.
     pub(crate) fault: String,
+    /// Whether the archive holds a different history than the log.
+    pub(crate) is_diverged: bool,
 }
 
 impl ArchiveStatus {
@@ -62,6 +68,12 @@ struct Log {
     /// In which term the archive was looked at last, and when.
     looked: Option<(u64, Instant)>,
     reached: Reached,
+    /// Whether the archive up to `reached` was compared with this node's log, and matches it.
+    is_verified: bool,
+    /// Whether the last comparison found a different history.
+    is_diverged: bool,
+    /// The digest of the entry before `reached.next`, if known.
+    previous: Option<NonZeroU64>,
     /// Since when nobody has noted anything new.
     still_since: Option<Instant>,
     /// Whether the archive has anything of it.
@@ -163,7 +175,8 @@ impl Archiver {
         let others = log.still_since.filter(|since| since.elapsed() > self.windows(OVERDUE));
         let since = if group.status().leads { open_since } else { others };
         // Where the archive cannot even be looked at, nobody knows what it lacks.
-        log.standing = ArchiveStatus { since: since.or(log.failing_since), fault };
+        log.standing =
+            ArchiveStatus { since: since.or(log.failing_since), fault, is_diverged: log.is_diverged };
         (group.id().0, log)
     }
 
@@ -180,19 +193,29 @@ impl Archiver {
     /// One round for one group; in words, why it failed.
     async fn round<M: StateMachine>(&self, log: &mut Log, group: &ReplicationGroup<M>) -> Result<(), String> {
         let status = group.status();
-        // Only who has written all of this term himself knows how far the archive is.
+        // The leader checks in every round: a clone of the cluster may be writing to the same archive.
         let is_known = log.looked.is_some_and(|(term, at)| {
-            term == status.term && log.gap_since.is_none() && (status.leads || at.elapsed() < self.windows(1))
+            term == status.term && log.gap_since.is_none() && !status.leads && at.elapsed() < self.windows(1)
         });
         if !is_known {
             self.look_up(log, group.id()).await?;
             log.looked = Some((status.term, Instant::now()));
         }
-        if status.leads || log.still_since.is_some_and(|since| since.elapsed() > self.windows(OVERDUE)) {
+        let writes = status.leads
+            || log.is_diverged
+            || log.still_since.is_some_and(|since| since.elapsed() > self.windows(OVERDUE));
+        if writes {
+            if !log.is_verified {
+                self.verify(log, group).await?;
+            }
+            if !log.is_verified {
+                return Ok(());
+            }
             self.write_files(log, group).await?;
         }
-        if let Some(last) = log.reached.next.checked_sub(1) {
-            group.archived(last);
+        // The last archived entry stays in the log, so that the next writer can compare it.
+        if let Some(released) = log.reached.next.checked_sub(2) {
+            group.archived(released);
         }
         // A log that stands still gets an entry that ends the last file, and by which others see that nothing is missing.
         if status.leads && log.last.is_none_or(|(_, since)| since.elapsed() >= self.windows(1)) {
@@ -202,6 +225,44 @@ impl Archiver {
             self.write_files(log, group).await?;
         }
         Ok(())
+    }
+
+    /// Compares the end of the archive with the log. A different history is an error; a replica that lags stays unverified.
+    async fn verify<M: StateMachine>(
+        &self,
+        log: &mut Log,
+        group: &ReplicationGroup<M>,
+    ) -> Result<(), String> {
+        let (disk, owner, next) = (self.disk.clone(), self.owner(group.id()), log.reached.next);
+        let end = self.aside(move || ArchiveEnd::read(&*disk, owner, next)).await?;
+        match end.compare(group).await.map_err(|error| error.to_string())? {
+            Continuity::Same { previous } => {
+                if group.id() == GroupId::DIRECTORY {
+                    let (disk, writer, window) = (self.disk.clone(), self.router.node().0, self.windows(1));
+                    self.aside(move || interval::publish(&*disk, owner.cluster, window, writer)).await?;
+                }
+                (log.is_verified, log.is_diverged, log.previous) = (true, false, previous);
+                Ok(())
+            }
+            Continuity::Unknown => {
+                log.is_diverged = false;
+                Ok(())
+            }
+            Continuity::Diverged => {
+                // Forget this archive, so that an empty one in its place is used without a restart.
+                (log.is_diverged, log.reached, log.has_begun, log.looked) =
+                    (true, Reached::default(), false, None);
+                if !end.is_marked() {
+                    let (disk, writer, next) = (self.disk.clone(), self.router.node().0, end.next());
+                    self.aside(move || continuity::mark_diverged(&*disk, owner, next, writer)).await?;
+                }
+                Err(format!(
+                    "the archive holds a different history up to entry {}: the nodes were restored from older disks, or a copy \
+                     of the cluster writes to it",
+                    end.next().saturating_sub(1)
+                ))
+            }
+        }
     }
 
     fn owner(&self, group: GroupId) -> Owner {
@@ -234,6 +295,7 @@ impl Archiver {
         let is_newer = |found: &Reached| (found.next, found.time) > (log.reached.next, log.reached.time);
         if let Some(found) = found.filter(is_newer) {
             (log.reached, log.gap_since, log.still_since) = (found, None, Some(Instant::now()));
+            log.is_verified = false;
         }
         Ok(())
     }
@@ -257,7 +319,9 @@ impl Archiver {
             Self::note_open(log, id, &open);
             while let Some(count) = next_file(open.iter().map(|entry| seen(id, entry)), self.window) {
                 let file: Vec<Committed> = open.drain(..count).collect();
-                let written = self.write_file(id, file).await?;
+                let last = file.last().map(digest);
+                let written = self.write_file(id, log.previous, file).await?;
+                log.previous = last;
                 log.reached = Reached { next: written.last + 1, time: written.time.max(log.reached.time) };
                 log.has_begun = true;
                 Self::note_open(log, id, &open);
@@ -300,15 +364,20 @@ impl Archiver {
                 "the archive has a gap: take a backup now, from which on any moment can be restored again"
             );
         }
-        (log.reached.next, log.gap_since) = (begins, None);
+        (log.reached.next, log.gap_since, log.previous) = (begins, None, None);
         Ok(())
     }
 
-    async fn write_file(&self, group: GroupId, entries: Vec<Committed>) -> Result<Stretch, String> {
+    async fn write_file(
+        &self,
+        group: GroupId,
+        previous: Option<NonZeroU64>,
+        entries: Vec<Committed>,
+    ) -> Result<Stretch, String> {
         let (disk, owner, writer) = (self.disk.clone(), self.owner(group), self.router.node().0);
         let write = move || {
             let entries: Vec<files::Entry<'_>> = entries.iter().map(|entry| filed(group, entry)).collect();
-            let (stretch, bytes) = files::encode(owner, &entries);
+            let (stretch, bytes) = files::encode_after(owner, previous, &entries);
             let path = path_of(owner, &stretch);
             let shelf = folder_of(owner).join(files::shelf_of(stretch.first));
             let is_new_shelf = disk.list(&shelf).is_err();

@@ -32,7 +32,7 @@ pub(crate) struct Catalogue {
     pub(crate) damaged: Vec<String>,
 }
 
-fn sum(bytes: &[u8]) -> [u8; 4] {
+pub(super) fn sum(bytes: &[u8]) -> [u8; 4] {
     let digest = Sha256::digest(bytes);
     [digest[0], digest[1], digest[2], digest[3]]
 }
@@ -43,6 +43,12 @@ impl Reached {
         let bytes = read_file(disk, &folder_of(owner).join("reached"))?;
         let words: Option<(u64, u64)> = bytes.and_then(|bytes| cold::unpack(VERSION, &bytes, sum));
         Ok(words.map(|(next, time)| Self { next, time }))
+    }
+
+    /// Whether `time` is valid for a reader whose next entry is `next`. A record that is older than the reader's last file adds nothing,
+    /// and may describe another history.
+    pub(crate) fn applies_at(self, next: u64, has_read_files: bool) -> bool {
+        self.next == next || (self.next < next && !has_read_files)
     }
 
     /// Notes it for others.
@@ -155,6 +161,19 @@ pub(crate) fn path_of(owner: Owner, stretch: &Stretch) -> PathBuf {
 
 fn shelf_number(first: u64) -> u64 {
     files::shelf_of(first).to_str().and_then(|name| name.parse().ok()).unwrap_or(0)
+}
+
+/// The file that reaches furthest, judged by file names alone.
+pub(super) fn last_file(disk: &dyn Disk, owner: Owner) -> Result<Option<Stretch>, ArchiveFault> {
+    let folder = folder_of(owner);
+    for shelf in shelves(disk, &folder)?.iter().rev() {
+        let names = list(disk, &folder.join(shelf))?;
+        let ranges = names.iter().filter_map(|name| Stretch::places(name));
+        if let Some((first, last)) = ranges.max_by_key(|(first, last)| (*last, *first)) {
+            return Ok(Some(Stretch { first, last, time: 0, bytes: 0 }));
+        }
+    }
+    Ok(None)
 }
 
 /// The shelves of a group, in order.

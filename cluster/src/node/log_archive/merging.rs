@@ -7,10 +7,10 @@
 //! entries there ([`read`]). Several nodes may merge the same, as a file's bytes follow from its name. A file that is damaged stays as it is,
 //! and so do its neighbours.
 
+use super::chain::{Chain, LinkedEntries, digest};
 use super::folder::{read_file, remove};
 use super::stretches::{BYTES_MAX, ENTRIES};
 use super::{Catalogue, committed, folder_of, path_of};
-use fen_raft::Committed;
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveFault, Entry, Owner, Stretch, shelf_of};
 
@@ -77,24 +77,37 @@ fn merge(
         parts.push(bytes);
     }
     let mut entries: Vec<Entry<'_>> = Vec::new();
+    let (mut chain, mut link) = (Chain::default(), None);
     for (file, bytes) in run.iter().zip(&parts) {
         let next = entries.last().map_or(file.first, |entry| entry.index + 1);
         match files::decode(owner, bytes, &file.name()) {
-            // Files of several writers may overlap where an archive was begun anew.
-            Ok((_, some)) => entries.extend(some.into_iter().filter(|entry| entry.index >= next)),
+            Ok((_, some)) => {
+                let previous = files::previous(owner, bytes, &file.name())?;
+                // Merging drops the links between the parts, so it must not hide a broken one.
+                let linked = LinkedEntries { previous, entries: some.iter().map(committed).collect() };
+                if let Err(error) = chain.extend(&linked) {
+                    tracing::warn!(%error, "log archive files are not merged");
+                    return Ok(None);
+                }
+                if entries.is_empty() {
+                    link = previous;
+                }
+                // Files of several writers may overlap where an archive was begun anew.
+                entries.extend(some.into_iter().filter(|entry| entry.index >= next));
+            }
             Err(fault) => {
                 tracing::warn!(%fault, "a file of the log archive is not merged with its neighbours");
                 return Ok(None);
             }
         }
     }
-    let (whole, bytes) = files::encode(owner, &entries);
+    let (whole, bytes) = files::encode_after(owner, link, &entries);
     files::put(disk, &path_of(owner, &whole), &bytes, writer)?;
     Ok(Some(whole))
 }
 
 /// The entries of a file; where it was merged since it was looked up, out of the one that has them now.
-pub(crate) fn read(disk: &dyn Disk, owner: Owner, file: &Stretch) -> Result<Vec<Committed>, ArchiveFault> {
+pub(crate) fn read(disk: &dyn Disk, owner: Owner, file: &Stretch) -> Result<LinkedEntries, ArchiveFault> {
     let path = path_of(owner, file);
     let (path, bytes) = if let Some(bytes) = read_file(disk, &path)? {
         (path, bytes)
@@ -108,9 +121,14 @@ pub(crate) fn read(disk: &dyn Disk, owner: Owner, file: &Stretch) -> Result<Vec<
         let bytes = files::read(disk, &path)?;
         (path, bytes)
     };
-    let (_, entries) = files::decode(owner, &bytes, &path.display().to_string())?;
+    let name = path.display().to_string();
+    let (_, entries) = files::decode(owner, &bytes, &name)?;
+    let previous = match entries.iter().find(|entry| entry.index + 1 == file.first) {
+        Some(entry) => Some(digest(&committed(entry))),
+        None => files::previous(owner, &bytes, &name)?,
+    };
     let own = entries.iter().filter(|entry| (file.first..=file.last).contains(&entry.index));
-    Ok(own.map(committed).collect())
+    Ok(LinkedEntries { previous, entries: own.map(committed).collect() })
 }
 
 #[cfg(test)]
@@ -152,10 +170,21 @@ mod tests {
         assert_eq!(places(&disk).len(), small.len(), "not before a block is whole");
         merge_behind(&disk, OWNER, small.last().unwrap(), 1).unwrap();
         assert_eq!(places(&disk), [(4_000, 4_699), (4_700, 2 * ENTRIES - 1)]);
-        let entries = read(&disk, OWNER, &small[3]).unwrap();
+        let entries = read(&disk, OWNER, &small[3]).unwrap().entries;
         let (first, last) = (entries.first().unwrap(), entries.last().unwrap());
         assert_eq!((first.place.index, last.place.index), (small[3].first, small[3].last));
         assert_eq!(first.body[..], small[3].first.to_le_bytes());
+    }
+
+    #[test]
+    fn files_of_two_histories_are_not_merged() {
+        let disk = MemoryDisk::new();
+        keep(&disk, (1, ENTRIES - 1), 2_000);
+        let entry = Entry { index: ENTRIES - 1, term: 1, kind: 2, stamp: 5, time: 0, body: b"other" };
+        let (last, bytes) = files::encode_after(OWNER, std::num::NonZeroU64::new(1), &[entry]);
+        files::put(&disk, &path_of(OWNER, &last), &bytes, 1).unwrap();
+        merge_behind(&disk, OWNER, &last, 1).unwrap();
+        assert_eq!(places(&disk).len(), 4);
     }
 
     #[test]

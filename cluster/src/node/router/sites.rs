@@ -3,9 +3,15 @@
 use super::Router;
 use crate::ask::Ask;
 use crate::directory::SiteFence;
+use crate::entry_batch::PackedCommand;
 use crate::fault::ServeFault;
 use crate::node::standby::SiteState;
 use crate::shard::kind::PULSE;
+use bytes::Bytes;
+use fen_net::NodeId;
+use fen_raft::GroupId;
+use futures_util::future::join_all;
+use tokio::time::Instant;
 
 impl Router {
     /// What this node knows of another site.
@@ -22,6 +28,34 @@ impl Router {
     pub(crate) fn serves_nobody(&self) -> Option<String> {
         let by_directory = self.directory.borrow().serves_nobody();
         by_directory.or_else(|| self.sites.fence().map(|fence| fence.words()))
+    }
+
+    /// Whether the fence is in effect on every shard. If it is, this node's log time is later than every write.
+    pub(crate) async fn all_shards_reject_writes(&self, deadline: Instant) -> bool {
+        let directory = self.directory();
+        let checks = directory
+            .shards
+            .iter()
+            .map(|shard| self.rejects_writes(GroupId(shard.group), &shard.holders, deadline));
+        join_all(checks).await.into_iter().all(|rejects| rejects)
+    }
+
+    /// The leader and every other reachable replica must reject an empty write.
+    async fn rejects_writes(&self, group: GroupId, holders: &[u64], deadline: Instant) -> bool {
+        let probe = Ask::Cross(Bytes::new());
+        let probes = holders.iter().map(|node| self.ask_node(NodeId(*node), group, &probe));
+        let Ok(responses) = tokio::time::timeout_at(deadline, join_all(probes)).await else { return false };
+        let mut fenced = Vec::new();
+        for (node, response) in holders.iter().zip(responses) {
+            match response {
+                Err(ServeFault::Forbidden(_)) => fenced.push(NodeId(*node)),
+                Err(ServeFault::Unavailable(_)) => {}
+                Ok(_) | Err(_) => return false,
+            }
+        }
+        // The pulse is ordered after all writes in flight, and its response carries the leader's log time.
+        let pulse = Ask::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
+        self.ask(group, &pulse, deadline).await.is_ok_and(|response| fenced.contains(&response.leader))
     }
 
     /// Refuses what would change the books. Time passes all the same.

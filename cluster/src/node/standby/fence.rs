@@ -1,8 +1,9 @@
 //! Looks whether another site takes this one's place. A node that reads so in the archive serves nobody from that moment on, and tells the directory; a
 //! node that starts looks before it opens its door.
 //!
-//! Once nothing can be under way any more, the node that leads the directory writes down up to which log time this site has done anything: a standby that has
-//! all of that has lost nothing.
+//! A fence file proves nothing by itself: the old site may not see the writes of the new one. The proof is the `stopped` file. The directory's
+//! leader writes it after it has verified that every shard rejects writes. It holds a log time later than every write, so a standby that has
+//! reached that time has lost nothing.
 
 use super::{SiteState, folder_of};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
@@ -32,14 +33,19 @@ const SETTLED_AFTER: Duration = Duration::from_secs(2);
 const FENCE: &str = "fence";
 const STOPPED: &str = "stopped";
 
-fn read<T: DeserializeOwned>(disk: &dyn Disk, path: &Path) -> Result<Option<T>, ArchiveFault> {
+pub(super) fn read<T: DeserializeOwned>(disk: &dyn Disk, path: &Path) -> Result<Option<T>, ArchiveFault> {
     let Some(bytes) = log_archive::read_file(disk, path)? else { return Ok(None) };
     let unreadable =
         |error| ArchiveFault::Disk { file: path.display().to_string(), source: io::Error::other(error) };
     serde_json::from_slice(&bytes).map(Some).map_err(unreadable)
 }
 
-fn write(disk: &dyn Disk, path: &Path, what: &impl Serialize, writer: u64) -> Result<(), ArchiveFault> {
+pub(super) fn write(
+    disk: &dyn Disk,
+    path: &Path,
+    what: &impl Serialize,
+    writer: u64,
+) -> Result<(), ArchiveFault> {
     let mut bytes = serde_json::to_vec(what).expect("plain data");
     bytes.push(b'\n');
     files::put(disk, path, &bytes, writer)
@@ -132,6 +138,12 @@ impl FenceWatch {
 
     /// Writes down up to when this site has done anything; once, under any leader.
     async fn note_stop(&self) {
+        if !self.state().is_fence_confirmed() {
+            if !self.router.all_shards_reject_writes(Instant::now() + PATIENCE).await {
+                return;
+            }
+            self.state().is_fence_confirmed.store(true, Ordering::Relaxed);
+        }
         let Some(disk) = self.archive.clone() else { return };
         let leads = self.router.directory_group().is_some_and(|group| group.status().leads);
         let (cluster, writer) = (self.cluster, self.router.node().0);

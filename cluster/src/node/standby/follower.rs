@@ -4,18 +4,22 @@
 //! Each round reads what has come of every group's log, finds the latest moment up to which all are known, has each shard's leader enter its part,
 //! and last the directory. It keeps nothing that is not in the shards, the directory or the archive, so the next leader goes on.
 //!
-//! **Taking over.** First the other site is shut out by a fence in its archive. Then what still comes is followed: all of it, where that site says up to
-//! when it has done anything; else until nothing has come for [`STILL`]; for [`PATIENCE_MAX`] at most. Then the shards serve, and last the directory says so.
+//! **Taking over.** The standby writes a fence into the primary's archive, unless it already knows that data would be lost. It keeps applying
+//! the archive until `promotion.rs` allows the takeover. Then the shards accept writes, and last the directory records the takeover.
 
+use super::progress::{self, Progress};
+use super::promotion::{Decision, Evidence};
 use super::source_log::SourceLog;
 use super::{SiteState, fence};
 use crate::ask::Ask;
 use crate::directory::{Directory, DirectoryChange, FollowedEntry, IDLE, SiteChange, SiteFence, Standby};
 use crate::entry_batch::followed;
 use crate::fault::ServeFault;
+use crate::node::log_archive;
 use crate::node::router::Router;
 use crate::shard::machine::followed::FollowedEntries;
 use data_encoding::HEXLOWER;
+use fen_api::standing::name;
 use fen_raft::{Committed, EntryBatch, Executor, GroupId};
 use fen_store::disk::{Disk, RealDisk};
 use fen_store::log_archive::{ArchiveFault, Owner};
@@ -37,12 +41,10 @@ const ROUND_NS: u64 = 60_000_000_000;
 const PIECE_BYTES: usize = 512 << 10;
 /// Changes of the directory in one entry of its log.
 const CHANGES_BYTES: usize = 256 << 10;
-/// After so long without anything new the other site has nothing more to tell.
-const STILL: Duration = Duration::from_secs(3);
 /// So long a file that is missing may be on its way.
 const HOLE_PATIENCE: Duration = Duration::from_secs(30);
-/// After so long the standby takes over with what it has.
-const PATIENCE_MAX: Duration = Duration::from_secs(30);
+/// The time between two progress reports to the primary.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// All logs that are followed, by group.
 type SourceLogs = BTreeMap<u32, SourceLog>;
@@ -57,10 +59,18 @@ pub(crate) struct Follower {
     logs: SourceLogs,
     /// When something new came last.
     moved_at: Instant,
-    /// Since when it takes over, as this node knows, and whether the other site is shut out.
-    taking_over: Option<(Instant, bool)>,
-    /// Why it has given up shutting the other site out.
+    /// When this node wrote the fence, or failed to.
+    fenced_at: Option<Instant>,
+    /// Why the fence could not be written.
     fence_fault: String,
+    /// The latest log time seen in the archive, and when it last advanced.
+    newest: (u64, Instant),
+    /// Why the archive cannot be applied to its end, according to the last read.
+    obstacle: Option<String>,
+    /// Why the promotion in progress cannot complete.
+    promotion_blocked: Option<String>,
+    /// When progress was last reported to the primary.
+    reported_at: Instant,
 }
 
 /// What all groups have up to a moment.
@@ -77,8 +87,12 @@ impl Follower {
             archive,
             logs: SourceLogs::new(),
             moved_at: Instant::now(),
-            taking_over: None,
+            fenced_at: None,
             fence_fault: String::new(),
+            newest: (0, Instant::now()),
+            obstacle: None,
+            promotion_blocked: None,
+            reported_at: Instant::now(),
         }
     }
 
@@ -93,10 +107,12 @@ impl Follower {
             let directory = changes.borrow_and_update().clone();
             let leads = self.router.directory_group().is_some_and(|group| group.status().leads);
             let fault = if let Some(standby) = directory.standby.as_ref().filter(|_| leads) {
-                self.round(standby, &directory).await.err().unwrap_or_default()
+                let fault = self.round(standby, &directory).await.err().unwrap_or_default();
+                self.report(standby, &fault).await;
+                fault
             } else {
                 self.logs.clear();
-                self.taking_over = None;
+                (self.fenced_at, self.obstacle, self.promotion_blocked) = (None, None, None);
                 String::new()
             };
             if !fault.is_empty() {
@@ -107,6 +123,9 @@ impl Follower {
             }
             let pause = if fault.is_empty() { ROUND } else { PAUSE };
             self.state().set_fault(fault);
+            let is_accepted = directory.standby.as_ref().is_some_and(|standby| standby.accepts_data_loss);
+            let data_loss = self.obstacle.as_ref().or(self.promotion_blocked.as_ref());
+            self.state().set_data_loss(data_loss.filter(|_| !is_accepted).cloned().unwrap_or_default());
             if directory.standby.is_some() {
                 tokio::time::sleep(pause).await;
             } else if changes.changed().await.is_err() {
@@ -115,16 +134,21 @@ impl Follower {
         }
     }
 
+    /// The followed cluster's archive and id.
+    fn source(&self, standby: &Standby) -> Result<(Arc<dyn Disk>, u128), String> {
+        let cluster = u128::from_str_radix(&standby.cluster, 16).map_err(|error| error.to_string())?;
+        Ok((self.archive.clone().unwrap_or_else(|| Arc::new(RealDisk::shared(&standby.archive))), cluster))
+    }
+
     /// One round; in words, why it failed.
     async fn round(&mut self, standby: &Standby, directory: &Directory) -> Result<(), String> {
-        let cluster = u128::from_str_radix(&standby.cluster, 16).map_err(|error| error.to_string())?;
-        let disk = self.archive.clone().unwrap_or_else(|| Arc::new(RealDisk::shared(&standby.archive)));
-        if standby.promoted_at.is_some() {
-            self.shut_out(&disk, cluster, standby, directory.term + 1).await?;
-            // Who was taking over before has come so far.
-            if self.places(directory).await?.values().any(|(place, _)| *place == 0) {
-                return self.take_over(standby, directory).await;
-            }
+        let (disk, cluster) = self.source(standby)?;
+        let (is_promoted, term) = (standby.promoted_at.is_some(), directory.term + 1);
+        // Who was taking over before has come so far.
+        if is_promoted && self.places(directory).await?.values().any(|(place, _)| *place == 0) {
+            self.shut_out(&disk, cluster, standby, term).await?;
+            let stopped_at = self.stopped_at(&disk, cluster).await;
+            return self.take_over(standby, directory, stopped_at).await;
         }
         if self.logs.is_empty() {
             let log = |(group, place): (&u32, &u64)| {
@@ -133,22 +157,71 @@ impl Follower {
             self.logs = standby.places.iter().map(log).collect();
         }
         let read = self.read(&disk, standby).await;
-        if let Ok(Some(round)) = &read {
+        // The fence is irreversible, so it waits while the takeover is known to lose data.
+        if is_promoted && (self.obstacle.is_none() || standby.accepts_data_loss) {
+            self.shut_out(&disk, cluster, standby, term).await?;
+        }
+        let entered = if let Ok(Some(round)) = &read {
             self.enter(round, standby, directory).await?;
             self.moved_at = Instant::now();
-            return Ok(());
-        }
-        let Some((since, _)) = self.taking_over else { return read.map(drop) };
-        let stopped_at = self.aside(move || fence::stopped_at(&*disk, cluster)).await.ok().flatten();
-        let has_all = match stopped_at {
-            Some(at) => standby.reached >= at,
-            None => self.moved_at.elapsed() > STILL && since.elapsed() > STILL,
+            true
+        } else {
+            false
         };
-        if has_all || since.elapsed() > PATIENCE_MAX {
-            // An archive that was lost with the other site keeps nobody from taking over.
-            return self.take_over(standby, directory).await;
+        if !is_promoted {
+            return read.map(drop);
+        }
+        let stopped_at = self.stopped_at(&disk, cluster).await;
+        let interval = self.aside(move || log_archive::interval(&*disk, cluster)).await.ok().flatten();
+        let evidence = Evidence {
+            reached: standby.reached,
+            newest: self.newest.0,
+            stopped_at,
+            obstacle: self.obstacle.as_deref(),
+            archive_interval: interval,
+            since_fence: self.fenced_at.map_or(Duration::ZERO, |at| at.elapsed()),
+            since_activity: self.newest.1.elapsed(),
+            since_progress: self.moved_at.elapsed(),
+        };
+        let decision = evidence.decide(standby.accepts_data_loss);
+        self.promotion_blocked = None;
+        match decision {
+            // After new entries `standby` is out of date; the next round decides again.
+            Decision::TakeOver if !entered => {
+                self.shut_out(&self.source(standby)?.0, cluster, standby, term).await?;
+                return self.take_over(standby, directory, stopped_at).await;
+            }
+            Decision::Blocked(reason) => self.promotion_blocked = Some(reason),
+            Decision::TakeOver | Decision::Wait => {}
         }
         read.map(drop)
+    }
+
+    /// The primary's confirmation of the fence, if it has arrived.
+    async fn stopped_at(&self, disk: &Arc<dyn Disk>, cluster: u128) -> Option<u64> {
+        let disk = disk.clone();
+        self.aside(move || fence::stopped_at(&*disk, cluster)).await.ok().flatten()
+    }
+
+    /// Reports progress to the primary through its archive.
+    async fn report(&mut self, standby: &Standby, error: &str) {
+        let Ok((disk, cluster)) = self.source(standby) else { return };
+        if self.reported_at.elapsed() < REPORT_INTERVAL {
+            return;
+        }
+        self.reported_at = Instant::now();
+        let progress = Progress {
+            site: standby.site.clone(),
+            written_at: self.router.clocks().shown(),
+            reached: standby.reached,
+            error: error.to_owned(),
+            data_loss: self.obstacle.clone().unwrap_or_default(),
+        };
+        let writer = self.router.node().0;
+        // A read-only archive can still be followed; `fen cluster fence` then needs the standby's address.
+        if let Err(error) = self.aside(move || progress::write(&*disk, cluster, &progress, writer)).await {
+            tracing::debug!(%error, "cannot report the standby's progress to the primary");
+        }
     }
 
     async fn aside<T: Send + 'static>(
@@ -167,11 +240,9 @@ impl Follower {
         standby: &Standby,
         term: u64,
     ) -> Result<(), String> {
-        if self.taking_over.is_some_and(|(_, is_shut_out)| is_shut_out) {
+        if self.fenced_at.is_some() {
             return Ok(());
         }
-        let (since, _) = self.taking_over.unwrap_or_else(|| (Instant::now(), false));
-        self.taking_over = Some((since, false));
         let own = SiteFence { site: standby.site.clone(), term };
         let (disk, fence, writer) = (disk.clone(), own.clone(), self.router.node().0);
         match self.aside(move || fence::put(&*disk, cluster, &fence, writer)).await {
@@ -184,7 +255,7 @@ impl Follower {
                 self.fence_fault = fault;
             }
         }
-        self.taking_over = Some((since, true));
+        self.fenced_at = Some(Instant::now());
         Ok(())
     }
 
@@ -221,7 +292,8 @@ impl Follower {
                 change.is_some_and(|change| change.is_ok_and(|change| change.adds_shard()))
             };
             let split = logs.get(&0).and_then(|log| log.first_time(adds_shard));
-            let is_split = split.is_some_and(|at| until >= at);
+            let is_split = split.is_some();
+            let is_at_split = split.is_some_and(|at| until >= at);
             until = split.map_or(until, |at| until.min(at - 1));
             let parts = if until > reached {
                 logs.iter_mut().map(|(group, log)| (*group, log.take(until))).collect()
@@ -230,21 +302,38 @@ impl Follower {
             };
             // Only where nothing came is it worth a look at the folders.
             let has_any = !parts.is_empty() || logs.values().any(|log| log.is_in(&*disk));
-            Ok((logs, until, parts, is_split, has_any))
+            Ok((logs, until, parts, (is_split, is_at_split), has_any))
         };
-        let (logs, until, parts, is_split, has_any) = self.aside(read).await?;
+        let read = self.aside(read).await;
+        self.obstacle = read.as_ref().err().map(|error| format!("the archive cannot be read: {error}"));
+        let (logs, until, parts, (is_split, is_at_split), has_any) = read?;
         self.logs = logs;
+        let newest = self.logs.values().map(SourceLog::newest).max().unwrap_or(0);
+        if newest > self.newest.0 {
+            self.newest = (newest, Instant::now());
+        }
         if !has_any {
             // Else a folder that is not mounted would pass for a site where nothing happens.
-            return Err(format!(
+            let error = format!(
                 "{} has none of the other site's logs: is it mounted, and do copies come?",
                 standby.archive.display()
-            ));
-        }
-        if parts.is_empty() && is_split {
-            return Err(
-                "the other site has added a shard: follow it anew, from a backup taken after that (fen cluster follow)".to_owned()
             );
+            self.obstacle = Some(error.clone());
+            return Err(error);
+        }
+        let split = "the other site has added a shard: follow it anew, from a backup taken after that (fen cluster follow)";
+        let blocked =
+            self.logs.iter().find_map(|(group, log)| Some(format!("{}: {}", name(*group), log.blocked()?)));
+        let gap = self.logs.iter().find_map(|(group, log)| {
+            Some(format!(
+                "entry {} of {} is missing in the archive, and later ones are there",
+                log.gap()?,
+                name(*group)
+            ))
+        });
+        self.obstacle = is_split.then(|| split.to_owned()).or_else(|| blocked.clone()).or(gap);
+        if let Some(error) = is_at_split.then(|| split.to_owned()).or(blocked).filter(|_| parts.is_empty()) {
+            return Err(error);
         }
         let missing = self.logs.iter().find_map(|(group, log)| Some((*group, log.missing()?)));
         if let Some((group, entry)) =
@@ -253,7 +342,7 @@ impl Follower {
             return Err(format!(
                 "entry {entry} of {} is missing in the archive, and later ones are there. Unless its copy is late, the other site's \
                  archive has a gap: follow it anew, from a backup taken after that (fen cluster follow)",
-                fen_api::standing::name(group)
+                name(group)
             ));
         }
         Ok((!parts.is_empty()).then_some(Round { until, parts }))
@@ -325,7 +414,12 @@ impl Follower {
     }
 
     /// All shards serve from now on, and then the directory says so.
-    async fn take_over(&self, standby: &Standby, directory: &Directory) -> Result<(), String> {
+    async fn take_over(
+        &self,
+        standby: &Standby,
+        directory: &Directory,
+        stopped_at: Option<u64>,
+    ) -> Result<(), String> {
         let places = self.places(directory).await?;
         for (group, (place, _)) in &places {
             if *place != 0 && standby.places.get(group) != Some(place) {
@@ -337,8 +431,13 @@ impl Follower {
         let end = || FollowedEntries { entries: Vec::new(), is_end: true };
         try_join_all(directory.shards.iter().map(|shard| self.tell(shard.group, end()))).await?;
         let feeds = places.iter().map(|(group, (_, feed))| format!("{group}:{feed}"));
-        let (feed, fence_fault) = (feeds.collect::<Vec<_>>().join(","), self.fence_fault.clone());
-        self.change(SiteChange::TakenOver { feed, fence_fault }).await?;
+        let feed = feeds.collect::<Vec<_>>().join(",");
+        let fence_fault = match stopped_at {
+            Some(_) => String::new(),
+            None if self.fence_fault.is_empty() => "it has not confirmed the fence".to_owned(),
+            None => format!("the fence could not be written to its log archive: {}", self.fence_fault),
+        };
+        self.change(SiteChange::TakenOver { feed, fence_fault, stopped_at }).await?;
         tracing::warn!(site = standby.site, "this site has taken over");
         Ok(())
     }

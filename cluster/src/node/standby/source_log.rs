@@ -4,11 +4,12 @@
 //! is up to it. Files may come late, in any order, and be merged meanwhile: then they are read in a later round.
 
 use crate::log_time::Cut;
-use crate::node::log_archive::{self, Reached, folder_of, log_time_of};
+use crate::node::log_archive::{self, Chain, Reached, folder_of, log_time_of};
 use fen_raft::{Committed, GroupId};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{ArchiveFault, Owner, Stretch, shelf_of};
 use std::collections::VecDeque;
+use std::io;
 
 /// What is read ahead of the other groups' logs.
 const AHEAD_BYTES_MAX: usize = 64 << 20;
@@ -27,6 +28,16 @@ pub(super) struct SourceLog {
     known: u64,
     /// Whether the archive tells of later entries than it has without a hole.
     has_hole: bool,
+    /// Verifies that the files continue what the standby has applied.
+    chain: Chain,
+    /// Whether the file with the entry before `next` has been read.
+    has_read_files: bool,
+    /// The latest log time that the archive shows, including entries that cannot be read yet.
+    newest: u64,
+    /// Why the log cannot be read past `next`, unless the reason is a missing file.
+    blocked: Option<String>,
+    /// Whether a file after the missing entry exists.
+    has_later_file: bool,
 }
 
 impl SourceLog {
@@ -40,6 +51,11 @@ impl SourceLog {
             latest: reached,
             known: 0,
             has_hole: false,
+            chain: Chain::after(GroupId(owner.group), last, reached),
+            has_read_files: false,
+            newest: 0,
+            blocked: None,
+            has_later_file: false,
         }
     }
 
@@ -58,6 +74,21 @@ impl SourceLog {
         self.has_hole.then_some(self.next)
     }
 
+    /// The missing entry, if a later file exists. Without one, the end of the log is merely late.
+    pub(super) fn gap(&self) -> Option<u64> {
+        self.has_later_file.then_some(self.next)
+    }
+
+    /// Why reading has stopped: a corrupt or unreadable file, or a different history.
+    pub(super) fn blocked(&self) -> Option<&str> {
+        self.blocked.as_deref()
+    }
+
+    /// The latest log time that the archive shows, including entries that cannot be read yet.
+    pub(super) fn newest(&self) -> u64 {
+        self.newest
+    }
+
     fn group(&self) -> GroupId {
         GroupId(self.owner.group)
     }
@@ -70,21 +101,64 @@ impl SourceLog {
     pub(super) fn read_on(&mut self, disk: &dyn Disk) -> Result<(), ArchiveFault> {
         // Before the files, so that it says nothing of files that come meanwhile.
         let reached = Reached::read(disk, self.owner)?;
-        while self.waiting_bytes < AHEAD_BYTES_MAX {
-            let Some(file) = self.next_file(disk)? else { break };
-            for entry in log_archive::read(disk, self.owner, &file)? {
-                if entry.place.index == self.next {
-                    self.known = self.known.max(self.time_of(&entry));
-                    self.next += 1;
-                    self.waiting_bytes += entry.body.len();
-                    self.waiting.push_back(entry);
-                }
-            }
+        self.blocked = None;
+        if !self.has_read_files
+            && let Some(file) = self.file_with(disk, self.next - 1)?
+        {
+            self.append(disk, &file)?;
         }
-        self.has_hole = self.waiting_bytes < AHEAD_BYTES_MAX
-            && reached.as_ref().is_some_and(|reached| reached.next > self.next);
-        if let Some(reached) = reached.filter(|reached| reached.next <= self.next) {
+        while self.blocked.is_none() && self.waiting_bytes < AHEAD_BYTES_MAX {
+            let Some(file) = self.file_with(disk, self.next)? else { break };
+            self.append(disk, &file)?;
+        }
+        self.newest = self.newest.max(self.known).max(reached.map_or(0, |reached| reached.time));
+        let is_at_end = self.blocked.is_none() && self.waiting_bytes < AHEAD_BYTES_MAX;
+        self.has_hole = is_at_end && reached.is_some_and(|reached| reached.next > self.next);
+        self.has_later_file = match reached.filter(|_| self.has_hole) {
+            Some(reached) => {
+                self.file_with(disk, reached.next - 1)?.is_some_and(|file| file.first > self.next)
+            }
+            None => false,
+        };
+        let applies = |reached: &Reached| reached.applies_at(self.next, self.has_read_files);
+        if let Some(reached) = reached.filter(applies).filter(|_| self.blocked.is_none()) {
             self.known = self.known.max(reached.time);
+        }
+        if is_at_end && log_archive::has_diverged(disk, self.owner, self.next)? {
+            self.blocked = Some(
+                "the primary's log has diverged from its archive, so its later changes are not there"
+                    .to_owned(),
+            );
+        }
+        Ok(())
+    }
+
+    /// Queues the new entries of a file, or records why that is impossible.
+    fn append(&mut self, disk: &dyn Disk, file: &Stretch) -> Result<(), ArchiveFault> {
+        let read = match log_archive::read(disk, self.owner, file) {
+            Ok(read) => read,
+            Err(ArchiveFault::Disk { file, source }) if source.kind() == io::ErrorKind::NotFound => {
+                return Err(ArchiveFault::Disk { file, source });
+            }
+            // A file without new entries is read only to verify the history.
+            Err(_) if file.last < self.next => return Ok(()),
+            Err(error) => {
+                self.blocked = Some(error.to_string());
+                return Ok(());
+            }
+        };
+        if let Err(error) = self.chain.extend(&read) {
+            self.blocked = Some(error.to_string());
+            return Ok(());
+        }
+        self.has_read_files = true;
+        for entry in read.entries {
+            if entry.place.index == self.next {
+                self.known = self.known.max(self.time_of(&entry));
+                self.next += 1;
+                self.waiting_bytes += entry.body.len();
+                self.waiting.push_back(entry);
+            }
         }
         Ok(())
     }
@@ -94,12 +168,12 @@ impl SourceLog {
         disk.list(&folder_of(self.owner)).is_ok_and(|names| !names.is_empty())
     }
 
-    /// The file that holds the next entry.
-    fn next_file(&self, disk: &dyn Disk) -> Result<Option<Stretch>, ArchiveFault> {
-        let shelf = folder_of(self.owner).join(shelf_of(self.next));
+    /// The file that holds an entry.
+    fn file_with(&self, disk: &dyn Disk, index: u64) -> Result<Option<Stretch>, ArchiveFault> {
+        let shelf = folder_of(self.owner).join(shelf_of(index));
         let names = log_archive::list(disk, &shelf)?;
         let places = names.iter().filter_map(|name| Stretch::places(name));
-        let holding = places.filter(|(first, last)| (*first..=*last).contains(&self.next));
+        let holding = places.filter(|(first, last)| (*first..=*last).contains(&index));
         let furthest = holding.max_by_key(|(_, last)| *last);
         Ok(furthest.map(|(first, last)| Stretch { first, last, time: 0, bytes: 0 }))
     }
@@ -177,5 +251,47 @@ mod tests {
         log.read_on(&disk).unwrap();
         assert_eq!((log.known(), indexes(&log.take(89)), log.given_out()), (90, vec![8, 9, 10, 11], 11));
         assert_eq!(log.missing(), None);
+    }
+
+    #[test]
+    fn a_gap_is_distinguished_from_a_late_last_file() {
+        let disk = MemoryDisk::new();
+        let mut log = SourceLog::behind(OWNER, 4, 20);
+        keep(&disk, 5, &[30]);
+        Reached { next: 8, time: 60 }.write(&disk, OWNER, 1).unwrap();
+        log.read_on(&disk).unwrap();
+        assert_eq!((log.missing(), log.gap(), log.newest()), (Some(6), None, 60));
+        keep(&disk, 7, &[50]);
+        log.read_on(&disk).unwrap();
+        assert_eq!(log.gap(), Some(6));
+    }
+
+    #[test]
+    fn entries_before_a_corrupt_file_are_still_returned() {
+        let disk = MemoryDisk::new();
+        let mut log = SourceLog::behind(OWNER, 4, 20);
+        keep(&disk, 5, &[30]);
+        keep(&disk, 6, &[40]);
+        let path = path_of(OWNER, &Stretch { first: 6, last: 6, time: 0, bytes: 0 });
+        assert!(disk.flip(&path, 100, 1));
+        log.read_on(&disk).unwrap();
+        assert!(log.blocked().is_some());
+        assert_eq!((log.known(), indexes(&log.take(99))), (30, vec![5]));
+        assert!(disk.flip(&path, 100, 1));
+        log.read_on(&disk).unwrap();
+        assert_eq!((log.blocked(), log.known()), (None, 40));
+    }
+
+    #[test]
+    fn an_archive_of_another_history_is_not_followed() {
+        let disk = MemoryDisk::new();
+        // The standby has entry 4 by time 20. In this archive, entry 4 was written later.
+        let mut log = SourceLog::behind(OWNER, 4, 20);
+        keep(&disk, 3, &[10, 25]);
+        keep(&disk, 5, &[30]);
+        Reached { next: 6, time: 60 }.write(&disk, OWNER, 1).unwrap();
+        log.read_on(&disk).unwrap();
+        assert!(log.blocked().is_some());
+        assert_eq!((log.known(), indexes(&log.take(99))), (0, vec![]));
     }
 }

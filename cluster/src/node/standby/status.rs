@@ -1,5 +1,6 @@
 //! What a node tells of two sites.
 
+use super::progress::Progress;
 use crate::directory::{Directory, Takeover};
 use crate::node::NodeContext;
 use fen_api::wire;
@@ -14,7 +15,30 @@ impl NodeContext {
             behind_ms: self.router.clocks().shown().saturating_sub(standby.reached) / 1_000_000,
             fault: self.router.sites().fault(),
             is_taking_over: standby.promoted_at.is_some(),
+            reached: standby.reached,
+            data_loss: self.router.sites().data_loss(),
         })
+    }
+
+    /// The standbys that report their progress through this site's archive.
+    pub(crate) fn standby_reports(&self) -> Vec<wire::StandbyStatus> {
+        let now = self.router.clocks().shown();
+        let status = |progress: Progress| wire::StandbyStatus {
+            site: progress.site,
+            cluster: self.cluster.clone(),
+            behind_ms: now.saturating_sub(progress.reached) / 1_000_000,
+            fault: progress.error,
+            is_taking_over: false,
+            reached: progress.reached,
+            data_loss: progress.data_loss,
+        };
+        self.router
+            .sites()
+            .standbys()
+            .into_iter()
+            .filter(|progress| progress.is_recent(now))
+            .map(status)
+            .collect()
     }
 
     /// Where another site takes this one's place.
@@ -24,12 +48,14 @@ impl NodeContext {
             site: fence.site,
             term: fence.term,
             stopped_at: self.router.sites().stopped_at(),
+            is_confirmed: self.router.sites().is_fence_confirmed(),
         })
     }
 }
 
 /// Where this site has taken another one's place.
 pub(crate) fn takeover_status(takeover: &Takeover, term: u64) -> wire::TakeoverStatus {
-    let Takeover { site, cluster, at, feed, fence_fault } = takeover.clone();
-    wire::TakeoverStatus { site, cluster, at, feed, term, fence_fault }
+    let Takeover { site, cluster, at, feed, fence_fault, stopped_at } = takeover.clone();
+    let (is_fence_confirmed, is_lossless) = (stopped_at.is_some(), stopped_at.is_some_and(|stop| at >= stop));
+    wire::TakeoverStatus { site, cluster, at, feed, term, fence_fault, is_fence_confirmed, is_lossless }
 }

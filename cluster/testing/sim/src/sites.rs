@@ -217,6 +217,14 @@ impl Town {
         north.places.iter().find_map(|place| Some(place.running.as_ref()?.0.office().status()))
     }
 
+    /// Whether the standby rejects a promotion that does not accept data loss.
+    fn north_reports_data_loss(&self) -> bool {
+        let running = self.sites[1].places.iter().filter_map(|place| place.running.as_ref());
+        running
+            .filter_map(|(node, _)| node.office().status().standby)
+            .any(|standby| !standby.data_loss.is_empty())
+    }
+
     /// A moment in which supervisors and the line do their work.
     async fn round(&mut self) {
         tokio::time::sleep(ROUND).await;
@@ -339,13 +347,18 @@ impl Town {
         }
         self.line_back = Instant::now() + Duration::from_hours(1);
         self.tell_clients();
-        let mut is_asked = false;
+        let (mut is_asked, mut accept_data_loss) = (false, false);
         loop {
             if let Some(takeover) = self.north_status().and_then(|status| status.takeover) {
                 break self.served(lost_at).await.map(|()| takeover);
             }
+            // The operator follows the runbook: the missing files were lost with the site.
+            if !accept_data_loss && self.north_reports_data_loss() {
+                self.story.mark("a promotion had to accept data loss");
+                (is_asked, accept_data_loss) = (false, true);
+            }
             if let Some(counter) = self.street.somebody(&mut self.dice).filter(|_| !is_asked) {
-                let promote = wire::PromoteRequest { site: NORTH.to_owned() };
+                let promote = wire::PromoteRequest { site: NORTH.to_owned(), accept_data_loss };
                 let asked = Cluster::promote(&counter.gateway, Request::new(promote));
                 let asked = tokio::time::timeout(Duration::from_secs(5), asked).await;
                 is_asked = asked.is_ok_and(|answer| answer.is_ok());
@@ -398,6 +411,9 @@ async fn lived(seed: u64, story: &Story) -> Result<u64, String> {
         }
     }
     let takeover = town.lose_first().await?;
+    if takeover.is_fence_confirmed {
+        return Err("the takeover reports a confirmed fence, but the first site was down".to_owned());
+    }
     town.story.mark("a second site took over");
     let pause = town.dice.pause(1_000, 8_000);
     town.rounds(pause).await;

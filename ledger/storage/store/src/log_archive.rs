@@ -3,14 +3,15 @@
 //! ```text
 //! <first entry>-<last entry>.log     a header of 80 bytes, then for each entry 48 bytes and its body
 //! ```
-//! **Invariants.** A file's bytes follow from the entries in its name alone, so every writer of a stretch writes the same file,
-//! and two writers do no harm. It is in its place whole or not at all. Every byte is under a checksum, and each entry knows its
+//! **Invariants.** A file's bytes follow from the entries in its name and the entry before them, so every writer of a stretch writes
+//! the same file, and two writers do no harm. It is in its place whole or not at all. Every byte is under a checksum, and each entry knows its
 //! place: a file that is cut, changed or misnamed is refused by name.
 //!
 //! Deliberately absent: where stretches end, and what entries mean; `fen-cluster` says both.
 
 use crate::disk::Disk;
 use std::io;
+use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use thiserror::Error;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
@@ -120,7 +121,8 @@ struct Header {
     group: u32,
     /// Over all entries' checksums.
     entries: u32,
-    reserved: u64,
+    /// The digest of the entry before `first`; 0 if the writer did not record it.
+    previous: u64,
 }
 
 const _: () = assert!(HEADER_BYTES == 80);
@@ -182,6 +184,14 @@ impl Head {
 /// # Panics
 /// Where they are none, or have a hole.
 pub fn encode(owner: Owner, entries: &[Entry<'_>]) -> (Stretch, Vec<u8>) {
+    encode_after(owner, None, entries)
+}
+
+/// Like [`encode`], and links the file to the entry before it by that entry's digest.
+///
+/// # Panics
+/// If `entries` is empty or not contiguous.
+pub fn encode_after(owner: Owner, previous: Option<NonZeroU64>, entries: &[Entry<'_>]) -> (Stretch, Vec<u8>) {
     let first = entries.first().expect("a stretch has an entry").index;
     let mut bytes = vec![0; HEADER_BYTES];
     let (mut sums, mut time) = (0, 0);
@@ -214,7 +224,7 @@ pub fn encode(owner: Owner, entries: &[Entry<'_>]) -> (Stretch, Vec<u8>) {
         bytes: bytes.len() as u64,
         group: owner.group,
         entries: sums,
-        reserved: 0,
+        previous: previous.map_or(0, NonZeroU64::get),
     };
     let header = Header { checksum: header.sum(), ..header };
     bytes[..HEADER_BYTES].copy_from_slice(header.as_bytes());
@@ -253,6 +263,14 @@ pub fn decode<'a>(
         return Err(damaged("it has other entries than it says"));
     }
     Ok((header.stretch(), entries))
+}
+
+/// The digest that [`encode_after`] recorded; `None` if the file has no link, as in releases up to 0.3.0.
+///
+/// # Errors
+/// The header is corrupt.
+pub fn previous(owner: Owner, bytes: &[u8], file: &str) -> Result<Option<NonZeroU64>, ArchiveFault> {
+    Ok(NonZeroU64::new(Header::read(bytes, owner, file)?.previous))
 }
 
 fn at(path: &Path) -> impl Fn(io::Error) -> ArchiveFault {
@@ -403,6 +421,17 @@ mod tests {
         let elsewhere = Owner { group: 4, ..OWNER };
         assert!(look(&disk, path, elsewhere).unwrap_err().to_string().contains("another group's log"));
         assert!(look(&disk, Path::new("none"), OWNER).unwrap_err().to_string().starts_with("none: "));
+    }
+
+    #[test]
+    fn a_link_changes_neither_the_format_version_nor_the_entries() {
+        let bodies = bodies();
+        let (entries, link) = (entries(&bodies), NonZeroU64::new(77));
+        let ((_, plain), (_, linked)) = (encode(OWNER, &entries), encode_after(OWNER, link, &entries));
+        assert_eq!(previous(OWNER, &plain, "file").unwrap(), None);
+        assert_eq!(previous(OWNER, &linked, "file").unwrap(), link);
+        assert_eq!(plain[..12], linked[..12]);
+        assert_eq!(decode(OWNER, &linked, "file").unwrap(), decode(OWNER, &plain, "file").unwrap());
     }
 
     #[test]

@@ -38,7 +38,8 @@ pub(super) fn show(asked: &Archive, json: bool) -> Result<(), Failure> {
         let moments = moments.iter().map(|(from, until)| json!({"from": from, "until": until}));
         let told = json!({
             "moments": moments.collect::<Vec<_>>(), "files": span.files, "bytes": span.bytes,
-            "old_files": span.old_files, "old_bytes": span.old_bytes, "removed": asked.remove, "damaged": span.damaged,
+            "old_files": span.old_files, "old_bytes": span.old_bytes, "removed": span.is_removed, "damaged": span.damaged,
+            "diverged": span.diverged,
         });
         format!("{told}\n")
     } else {
@@ -55,7 +56,11 @@ pub(super) fn show(asked: &Archive, json: bool) -> Result<(), Failure> {
             files(span.files),
             count(span.bytes.div_ceil(1 << 20))
         ));
-        let gone = if asked.remove { "were removed" } else { "may go: --remove" };
+        let gone = match (asked.remove, span.is_removed) {
+            (_, true) => "were removed",
+            (true, false) => "were kept, because the archive fails verification",
+            (false, false) => "may go: --remove",
+        };
         if span.old_files > 0 {
             let mib = count(span.old_bytes.div_ceil(1 << 20));
             line(format_args!("  {}, {mib} MiB, older than every backup, {gone}", files(span.old_files)));
@@ -63,6 +68,13 @@ pub(super) fn show(asked: &Archive, json: bool) -> Result<(), Failure> {
         text
     };
     say(&text)?;
+    if let Some(group) = span.diverged.first() {
+        return Err(Failure::refused(format!(
+            "{}: the cluster's log has diverged from this archive, so its later changes are not archived",
+            fen_api::standing::name(*group)
+        ))
+        .help("start a new archive and take a backup: ops/runbooks/FenArchiveBehind.md"));
+    }
     match span.damaged.first() {
         None => Ok(()),
         Some(first) => Err(Failure::refused(format!(

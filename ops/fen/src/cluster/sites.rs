@@ -1,26 +1,25 @@
 //! `fen cluster follow`, `promote` and `fence`: a second site begins, takes over, and the first one is shut out.
 
+pub(super) mod fence;
+mod lost;
+pub(super) mod promote;
+
 use super::Config;
 use super::backup::{KeyArguments, told};
 use crate::confirm;
-use crate::exit::{Exit, Failure, say};
-use crate::print::{count, currency, plural, unsigned_money};
+use crate::exit::{Failure, say};
 use crate::progress;
-use crate::reach::{Reach, failure, wait};
+use crate::reach::{Reach, failure};
 use clap::Args;
-use fen_api::{Client, records, wire};
-use fen_book::{AccountId, Transfer};
-use fen_cluster::backup::{self, Moment, Progress};
+use fen_api::{Client, wire};
+use fen_cluster::backup::{self, Progress};
 use serde::Deserialize;
 use serde_json::json;
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// How long a site may take to take over, or to be shut out everywhere.
-const PATIENCE: Duration = Duration::from_secs(90);
-/// How long a site without a log archive is waited for.
-const ARCHIVE_PATIENCE: Duration = Duration::from_secs(20);
+/// How long a problem must last before a command gives up.
+const DEBOUNCE: Duration = Duration::from_secs(5);
 /// Between two looks.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
@@ -47,46 +46,6 @@ pub(super) struct Follow {
     node: Option<u64>,
     #[command(flatten)]
     keys: KeyArguments,
-}
-
-/// Have a standby site take over from the site that it follows.
-#[derive(Args, Debug)]
-#[command(after_help = "Example:
-  fen cluster promote --endpoint 10.1.0.1:7001 --certificates li
-
-Where grants are in force, a second person gives the same command within an hour. Otherwise you are asked for the site's name; a script gives it
-with --confirm.
-
-All shards are cut at one moment, so that no payment is half there, and the other site is shut out for good. What it had done later is listed by
-`fen cluster fence --lost` once its nodes run again.")]
-pub(super) struct Promote {
-    /// The standby site's name, so that nobody has to type it.
-    #[arg(long, value_name = "SITE")]
-    confirm: Option<String>,
-    #[command(flatten)]
-    reach: Reach,
-}
-
-/// Shut a site out, because another one takes its place: it serves nobody any more, for good.
-#[derive(Args, Debug)]
-#[command(after_help = "Examples:
-  fen cluster fence --endpoint 10.0.0.1:7001 --certificates li                 a planned change of sites: then promote the standby
-  fen cluster fence --lost --successor 10.1.0.1:7001 --endpoint 10.0.0.1:7001 --certificates li
-                                                                               payments that were lost with the site
-
-`fen cluster promote` shuts the other site out by its log archive, if it can write there. This command does it on the site itself.")]
-pub(super) struct Fence {
-    /// The id of the cluster that is shut out, so that nobody has to type it.
-    #[arg(long, value_name = "CLUSTER")]
-    confirm: Option<String>,
-    /// A client address of the site that has taken over. Several, separated by commas, are tried in turn.
-    #[arg(long, value_name = "ADDRESS")]
-    successor: Option<String>,
-    /// List the payments that this site has made and its successor does not have.
-    #[arg(long, requires = "successor")]
-    lost: bool,
-    #[command(flatten)]
-    reach: Reach,
 }
 
 /// What `fen cluster follow` reads.
@@ -156,217 +115,30 @@ fn typed(given: Option<&str>, wanted: &str, question: &str) -> Result<(), Failur
     Err(Failure::refused(format!("'{}' is not {wanted}: nothing was done", given.trim())))
 }
 
-/// Looks at a cluster until something can be told of it, or for so long.
-async fn until<T>(
-    client: &Client,
-    patience: Duration,
-    mut found: impl FnMut(&wire::StatusReply) -> Option<T>,
-) -> Result<Option<T>, Failure> {
-    let until = Instant::now() + patience;
-    loop {
-        let status = client.status().await.map_err(failure)?;
-        let found = found(&status);
-        if found.is_some() || Instant::now() > until {
-            return Ok(found);
-        }
-        tokio::time::sleep(LOOK_EVERY).await;
+/// A site's status, with the standby's errors as its directory's leader reports them. Other nodes do not know them.
+async fn status_from_leader(reach: &Reach, client: &Client) -> Result<wire::StatusReply, Failure> {
+    let mut status = client.status().await.map_err(failure)?;
+    let leader = status.groups.iter().find(|group| group.group == 0).map(|group| group.leader);
+    let leader = status.nodes.iter().find(|node| Some(node.id) == leader && node.id != status.node);
+    if let Some(leader) = leader.filter(|_| status.standby.is_some())
+        && let Ok(leader) = reach.hasty_client(&leader.client_address)
+        && let Ok(wire::StatusReply { standby: Some(standby), .. }) = leader.status().await
+    {
+        status.standby = Some(standby);
     }
+    Ok(status)
 }
 
-/// Runs `fen cluster promote`.
-pub(super) fn promote(asked: &Promote, json: bool) -> Result<(), Failure> {
-    let takeover = wait(async {
-        let client = asked.reach.client()?;
-        let status = client.status().await.map_err(failure)?;
-        if let (None, Some(takeover)) = (&status.standby, status.takeover) {
-            return Ok(takeover);
-        }
-        let standby = status.standby.ok_or_else(|| {
-            Failure::refused("this site is no standby: there is nothing to take over")
-                .help("name an address of the standby with --endpoint")
-        })?;
-        if status.access != "closed" || asked.confirm.is_some() {
-            let question = format!(
-                "Site {} is {} s behind, and shuts cluster {} out for good. Its name, to confirm:",
-                standby.site,
-                standby.behind_ms.div_ceil(1_000),
-                standby.cluster
-            );
-            typed(asked.confirm.as_deref(), &standby.site, &question)?;
-        }
-        client.promote(&standby.site).await.map_err(failure)?;
-        let takeover = until(&client, PATIENCE, |status| status.takeover.clone()).await?;
-        takeover.ok_or_else(|| {
-            Failure::unreachable("it is taking over, and not done yet")
-                .help("fen cluster status says what is in the way; the command may be given again")
-        })
-    })?;
-    let at = Moment::written(takeover.at);
-    if !takeover.fence_fault.is_empty() {
-        eprintln!(
-            "fen: THE OTHER SITE IS NOT SHUT OUT: no fence could be put into its log archive: {}\n  \
-             help: keep customers away from it, and as soon as it runs: fen cluster fence --endpoint FIRST --successor THIS",
-            takeover.fence_fault
-        );
-    }
-    say(&if json {
-        let wire::TakeoverStatus { site, cluster, feed, term, fence_fault, .. } = takeover;
-        let told = json!({"site": site, "cluster": cluster, "at": at, "feed": feed, "term": term, "fenced": fence_fault.is_empty()});
-        format!("{told}\n")
-    } else {
-        format!(
-            "site {} has taken over all that cluster {} had done by {at}, and serves customers\n",
-            takeover.site, takeover.cluster
-        )
-    })
+/// Tells a lasting problem from a passing one, such as an archive file that is still being copied.
+#[derive(Default)]
+struct Debounce {
+    since: Option<Instant>,
 }
 
-/// Runs `fen cluster fence`.
-pub(super) fn fence(asked: &Fence, json: bool) -> Result<Exit, Failure> {
-    wait(async {
-        let client = asked.reach.client()?;
-        let status = client.status().await.map_err(failure)?;
-        let successor = match &asked.successor {
-            Some(address) => Some(successor(&asked.reach, address, &status.cluster_id).await?),
-            None => None,
-        };
-        if status.fence.is_none() {
-            let question = format!(
-                "Cluster {} will serve nobody any more, for good. Its id, to confirm:",
-                status.cluster_id
-            );
-            typed(asked.confirm.as_deref(), &status.cluster_id, &question)?;
-            let (site, term) = successor
-                .as_ref()
-                .map_or((String::new(), 0), |(_, takeover)| (takeover.site.clone(), takeover.term));
-            client.fence(&status.cluster_id, &site, term).await.map_err(failure)?;
-        }
-        if let Some((successor, takeover)) = successor.as_ref().filter(|_| asked.lost) {
-            return lost(&client, successor, &takeover.feed, json).await;
-        }
-        let stopped = |status: &wire::StatusReply| {
-            status.fence.as_ref().map(|fence| fence.stopped_at).filter(|at| *at > 0)
-        };
-        let stopped_at = until(&client, ARCHIVE_PATIENCE, stopped).await?;
-        let cluster = status.cluster_id;
-        let at = stopped_at.map(Moment::written);
-        say(&match (json, at) {
-            (true, at) => format!("{}\n", json!({"cluster": cluster, "stopped_at": at})),
-            (false, Some(at)) => format!(
-                "cluster {cluster} serves nobody any more; the last it did was by {at}, and goes to its log archive: fen cluster promote, on the standby\n"
-            ),
-            (false, None) => {
-                format!("cluster {cluster} serves nobody any more; it has no log archive at hand\n")
-            }
-        })?;
-        Ok(Exit::Done)
-    })
-}
-
-/// The site that has taken over from a cluster.
-async fn successor(
-    reach: &Reach,
-    address: &str,
-    cluster: &str,
-) -> Result<(Client, wire::TakeoverStatus), Failure> {
-    let client = reach.at(address).client()?;
-    let takeover = client.status().await.map_err(failure)?.takeover;
-    let takeover = takeover.filter(|takeover| takeover.cluster == cluster).ok_or_else(|| {
-        Failure::refused(format!("{address}: this site has not taken over from cluster {cluster}"))
-            .help("fen cluster promote, on the standby")
-    })?;
-    Ok((client, takeover))
-}
-
-/// Lists what a site has done and its successor does not have.
-async fn lost(client: &Client, successor: &Client, feed: &str, json: bool) -> Result<Exit, Failure> {
-    let (mut from, mut payments, mut accounts, mut others) = (feed.to_owned(), Vec::new(), Vec::new(), 0);
-    loop {
-        let page = client.lost(&from).await.map_err(failure)?;
-        let unreadable = |reason| Failure::unreachable(format!("a payment cannot be read: {reason}"));
-        let made = page.transfers.iter().map(records::transfer).collect::<Result<Vec<Transfer>, _>>();
-        let made = made.map_err(unreadable)?;
-        let ids: Vec<_> = made.iter().map(|payment| payment.id).collect();
-        let known = if ids.is_empty() {
-            Vec::new()
-        } else {
-            successor.lookup_transfers(&ids).await.map_err(failure)?
-        };
-        payments.extend(
-            made.into_iter().zip(known).filter(|(_, known)| known.is_none()).map(|(payment, _)| payment),
-        );
-        let opened: Vec<_> =
-            page.accounts.iter().map(|id| AccountId::new(records::wide(Some(*id)))).collect();
-        let known = if opened.is_empty() {
-            Vec::new()
-        } else {
-            successor.lookup_accounts(&opened).await.map_err(failure)?
-        };
-        accounts.extend(opened.into_iter().zip(known).filter(|(_, known)| known.is_none()).map(|(id, _)| id));
-        others += page.others;
-        if page.is_end {
-            break;
-        }
-        from = page.position;
+impl Debounce {
+    /// Records an observation. Returns whether the problem has been present without interruption for [`DEBOUNCE`].
+    fn persists(&mut self, is_present: bool) -> bool {
+        self.since = is_present.then(|| self.since.unwrap_or_else(Instant::now));
+        self.since.is_some_and(|since| since.elapsed() > DEBOUNCE)
     }
-    say(&if json {
-        lost_json(&payments, &accounts, others)
-    } else {
-        lost_text(&payments, &accounts, others)
-    })?;
-    Ok(if payments.is_empty() && accounts.is_empty() && others == 0 { Exit::Done } else { Exit::Refused })
-}
-
-fn lost_json(payments: &[Transfer], accounts: &[AccountId], others: u64) -> String {
-    let payments = payments.iter().map(|payment| {
-        json!({
-            "id": payment.id.get().to_string(),
-            "debit_account_id": payment.debit_account_id.get().to_string(),
-            "credit_account_id": payment.credit_account_id.get().to_string(),
-            "amount": payment.amount.get().to_string(),
-            "ledger": payment.ledger.get(),
-            "timestamp": payment.timestamp.get(),
-        })
-    });
-    let accounts = accounts.iter().map(|id| id.get().to_string());
-    let lost = json!({
-        "payments": payments.collect::<Vec<_>>(), "accounts": accounts.collect::<Vec<_>>(), "other_commands": others,
-    });
-    format!("{lost}\n")
-}
-
-fn lost_text(payments: &[Transfer], accounts: &[AccountId], others: u64) -> String {
-    let mut text = String::new();
-    let mut line = |words: std::fmt::Arguments<'_>| {
-        writeln!(text, "{words}").expect("writing to a string cannot fail");
-    };
-    for payment in payments {
-        let ledger = payment.ledger.get();
-        line(format_args!(
-            "{}  {}  {} {}  account {} to account {}",
-            Moment::written(payment.timestamp.get()),
-            payment.id,
-            unsigned_money(ledger, payment.amount.get()),
-            currency(ledger),
-            payment.debit_account_id,
-            payment.credit_account_id
-        ));
-    }
-    for account in accounts {
-        line(format_args!("account {account} was opened"));
-    }
-    let payments = payments.len() as u64;
-    let what = plural(payments, "payment was", "payments were");
-    line(format_args!(
-        "{} {what} lost with this site: send them again, under their own ids",
-        count(payments)
-    ));
-    if others > 0 {
-        let what = plural(others, "other command", "other commands");
-        line(format_args!(
-            "{} {what} may be missing, too, such as limits, products and events of loans",
-            count(others)
-        ));
-    }
-    text
 }

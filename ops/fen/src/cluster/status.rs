@@ -95,8 +95,12 @@ fn payments(standing: &Standing) -> String {
     let shards = standing.groups.iter().filter(|group| group.group > 0);
     let (paying, stopped): (Vec<_>, Vec<_>) = shards.partition(|group| standing.commits(group));
     let names: Vec<String> = stopped.iter().map(|group| name(group.group)).collect();
+    let split = standing.reply.split.as_ref().filter(|split| split.blocks_customers);
     match (&paying[..], &stopped[..]) {
-        (_, []) => "customers can pay".to_owned(),
+        (_, []) => split.map_or_else(
+            || "customers can pay".to_owned(),
+            |split| format!("some customers of {} cannot pay", name(split.parent)),
+        ),
         ([], _) => "CUSTOMERS CANNOT PAY".to_owned(),
         _ => format!("customers of {} cannot pay", names.join(", ")),
     }
@@ -225,4 +229,21 @@ pub(super) fn json(standing: &Standing) -> String {
         status.insert("fence".to_owned(), json!({"site": fence.site, "term": fence.term}));
     }
     format!("{status}\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_verdict_names_customers_that_a_split_blocks() {
+        let verdict = |blocks_customers| {
+            let split = Some(wire::SplitStatus { shard: 2, parent: 1, blocks_customers });
+            let reply = wire::StatusReply { nodes: vec![wire::Node::default()], split, ..Default::default() };
+            let groups = vec![wire::GroupStatus { group: 1, leader: 1, ..Default::default() }];
+            text(&Standing { reply, groups, ..Standing::default() }).lines().next().unwrap().to_owned()
+        };
+        assert!(verdict(false).ends_with("all is well"));
+        assert!(verdict(true).contains("some customers of shard 1 cannot pay"));
+    }
 }

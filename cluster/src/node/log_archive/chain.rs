@@ -1,0 +1,138 @@
+//! Verifies that consecutive archive files belong to one history.
+//!
+//! A group's log forks when a quorum of its replicas is restored from older disks: indexes and terms are reused for other entries.
+//! Each file therefore records the digest of the entry before it. Entries carry nanosecond timestamps, so that digest identifies the
+//! history.
+//!
+//! A backup or a standby has no digest of its last entry, but it has the latest log time up to there. An archived entry at or before
+//! that index with a later time was written after a fork.
+//!
+//! **Limits.** Files of releases up to 0.3.0 have no link. A fork between two of them is detected only if they overlap or the term decreases.
+
+use super::log_time_of;
+use fen_raft::{Committed, GroupId, LogPlace};
+use sha2::{Digest, Sha256};
+use std::num::NonZeroU64;
+use thiserror::Error;
+
+/// The entries of an archive file, and its link to the entry before them.
+pub(crate) struct LinkedEntries {
+    /// The digest of the entry before the first one, if recorded.
+    pub(crate) previous: Option<NonZeroU64>,
+    /// Contiguous entries.
+    pub(crate) entries: Vec<Committed>,
+}
+
+/// A file does not continue the entries before it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
+#[error("entry {index} in the log archive belongs to a different history")]
+pub(crate) struct ForkError {
+    index: u64,
+}
+
+/// Identifies an entry. It is stored in archive files, so it must never change.
+pub(super) fn digest(entry: &Committed) -> NonZeroU64 {
+    let mut hasher = Sha256::new();
+    for number in [entry.place.index, entry.place.term, entry.stamp] {
+        hasher.update(number.to_le_bytes());
+    }
+    // The encoding of Raft's own entries may differ between releases.
+    if let Some(batch) = entry.entry_batch() {
+        hasher.update(&batch.body);
+    }
+    let mut prefix = [0; 8];
+    prefix.copy_from_slice(&hasher.finalize()[..8]);
+    NonZeroU64::new(u64::from_le_bytes(prefix)).unwrap_or(NonZeroU64::MIN)
+}
+
+/// The state that a reader starts from.
+#[derive(Clone, Copy)]
+struct Base {
+    group: GroupId,
+    index: u64,
+    latest: u64,
+}
+
+/// The part of one group's log that a reader has verified.
+#[derive(Default)]
+pub(crate) struct Chain {
+    base: Option<Base>,
+    /// The last verified entry and its digest.
+    tip: Option<(LogPlace, NonZeroU64)>,
+}
+
+impl Chain {
+    /// Starts from a state that contains the log up to `index`, with no log time later than `latest`.
+    pub(crate) fn after(group: GroupId, index: u64, latest: u64) -> Self {
+        Self { base: Some(Base { group, index, latest }), tip: None }
+    }
+
+    /// Verifies the next file, which may overlap the one before. After an error the chain is unchanged.
+    pub(crate) fn extend(&mut self, file: &LinkedEntries) -> Result<(), ForkError> {
+        let (Some(first), Some(last)) = (file.entries.first(), file.entries.last()) else { return Ok(()) };
+        if let Some((tip, tip_digest)) = self.tip
+            && first.place.index == tip.index + 1
+            && (first.place.term < tip.term || file.previous.is_some_and(|previous| previous != tip_digest))
+        {
+            return Err(ForkError { index: first.place.index });
+        }
+        if let Some(entry) = file.entries.iter().find(|entry| self.contradicts(entry)) {
+            return Err(ForkError { index: entry.place.index });
+        }
+        if self.tip.is_none_or(|(tip, _)| tip.index < last.place.index) {
+            self.tip = Some((last.place, digest(last)));
+        }
+        Ok(())
+    }
+
+    /// Whether the reader already has another entry at this index.
+    fn contradicts(&self, entry: &Committed) -> bool {
+        let index = entry.place.index;
+        let is_too_late = |base: Base| {
+            index <= base.index
+                && entry.entry_batch().is_some_and(|batch| log_time_of(base.group, &batch) > base.latest)
+        };
+        self.base.is_some_and(is_too_late)
+            || self.tip.is_some_and(|(tip, tip_digest)| tip.index == index && tip_digest != digest(entry))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::entry_batch::Packer;
+
+    fn entry(index: u64, term: u64, time: u64) -> Committed {
+        let body = Packer::default().finish_at(time);
+        Committed { place: LogPlace { term, index }, kind: 2, stamp: time, body }
+    }
+
+    fn file(previous: Option<&Committed>, entries: &[Committed]) -> LinkedEntries {
+        LinkedEntries { previous: previous.map(digest), entries: entries.to_vec() }
+    }
+
+    #[test]
+    fn a_fork_with_the_same_indexes_and_terms_is_detected() {
+        let (old, new) = (entry(2, 1, 20), entry(2, 1, 70));
+        let mut chain = Chain::default();
+        chain.extend(&file(None, &[entry(1, 1, 10), old.clone()])).unwrap();
+        assert_eq!(chain.extend(&file(Some(&new), &[entry(3, 1, 80)])), Err(ForkError { index: 3 }));
+        assert_eq!(chain.extend(&file(None, &[new, entry(3, 1, 80)])), Err(ForkError { index: 2 }));
+        assert_eq!(chain.extend(&file(Some(&old), &[entry(3, 1, 30)])), Ok(()));
+    }
+
+    #[test]
+    fn files_without_a_link_are_accepted_unless_the_term_decreases() {
+        let mut chain = Chain::default();
+        chain.extend(&file(None, &[entry(1, 2, 10)])).unwrap();
+        chain.extend(&file(None, &[entry(2, 3, 20)])).unwrap();
+        assert_eq!(chain.extend(&file(None, &[entry(3, 2, 30)])), Err(ForkError { index: 3 }));
+    }
+
+    #[test]
+    fn a_backup_of_another_history_is_detected() {
+        let archived = file(None, &[entry(1, 1, 10), entry(2, 1, 70), entry(3, 1, 80)]);
+        assert_eq!(Chain::after(GroupId(1), 2, 20).extend(&archived), Err(ForkError { index: 2 }));
+        assert_eq!(Chain::after(GroupId(1), 2, 70).extend(&archived), Ok(()));
+    }
+}

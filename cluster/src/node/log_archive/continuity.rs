@@ -1,0 +1,124 @@
+//! Decides whether a node may append to an archive: only if the archive's last entry is in the node's own log.
+//!
+//! A node that finds another history leaves the files as they are, because they may hold the only copy of acknowledged payments. It
+//! writes a `diverged` marker with the index at which the archive ends, so that standbys and `fen cluster archive` can report it. The
+//! marker expires when the archive grows past that index, which only its own history can cause.
+
+use super::catalogue::{last_file, sum};
+use super::chain::digest;
+use super::folder::read_file;
+use super::{folder_of, read};
+use fen_lookup::cold;
+use fen_raft::{Committed, GroupFault, ReplicationGroup, StateMachine};
+use fen_store::disk::Disk;
+use fen_store::log_archive::{self as files, ArchiveFault, Owner};
+use std::num::NonZeroU64;
+use std::time::Duration;
+
+const MARKER: &str = "diverged";
+const MARKER_VERSION: u8 = 1;
+/// How long a leader may take to confirm where its log ends.
+const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Records that the archive, which ends before `next`, is not the history of the running cluster.
+pub(super) fn mark_diverged(
+    disk: &dyn Disk,
+    owner: Owner,
+    next: u64,
+    writer: u64,
+) -> Result<(), ArchiveFault> {
+    files::put(disk, &folder_of(owner).join(MARKER), &cold::pack(MARKER_VERSION, &next, sum), writer)
+}
+
+/// Whether the marker applies to an archive that ends before `next`.
+pub(crate) fn has_diverged(disk: &dyn Disk, owner: Owner, next: u64) -> Result<bool, ArchiveFault> {
+    let bytes = read_file(disk, &folder_of(owner).join(MARKER))?;
+    let marked: Option<u64> = bytes.and_then(|bytes| cold::unpack(MARKER_VERSION, &bytes, sum));
+    Ok(marked.is_some_and(|marked| next <= marked))
+}
+
+/// The result of comparing an archive with a log.
+pub(super) enum Continuity {
+    /// The log continues the archive.
+    Same {
+        /// The link for the next file, if the log or the archive has the entry before it.
+        previous: Option<NonZeroU64>,
+    },
+    /// This replica has not yet committed the archive's last entry.
+    Unknown,
+    /// The archive has entries that the group does not have.
+    Diverged,
+}
+
+/// The end of one group's archive.
+pub(super) struct ArchiveEnd {
+    /// The index at which the next file starts. Files may exist beyond it if a writer crashed.
+    resume_at: u64,
+    /// The index after the last archived entry.
+    next: u64,
+    /// The entries of the last file; empty if there is none or it is corrupt.
+    entries: Vec<Committed>,
+    is_marked: bool,
+}
+
+impl ArchiveEnd {
+    pub(super) fn read(disk: &dyn Disk, owner: Owner, resume_at: u64) -> Result<Self, ArchiveFault> {
+        let file = last_file(disk, owner)?;
+        let entries = match file.map(|file| read(disk, owner, &file)) {
+            Some(Ok(file)) => file.entries,
+            // No reader gets past a corrupt file, so appending after it cannot join two histories.
+            Some(Err(ArchiveFault::Damaged { .. })) | None => Vec::new(),
+            Some(Err(error)) => return Err(error),
+        };
+        let next = file.map_or(0, |file| file.last + 1).max(resume_at);
+        Ok(Self { resume_at, next, entries, is_marked: has_diverged(disk, owner, next)? })
+    }
+
+    pub(super) fn next(&self) -> u64 {
+        self.next
+    }
+
+    pub(super) fn is_marked(&self) -> bool {
+        self.is_marked
+    }
+
+    pub(super) async fn compare<M: StateMachine>(
+        &self,
+        group: &ReplicationGroup<M>,
+    ) -> Result<Continuity, GroupFault> {
+        let Some(last) = self.next.checked_sub(1) else { return Ok(Continuity::Same { previous: None }) };
+        let archived = self.entries.last().filter(|entry| entry.place.index == last);
+        let is_same = if last < group.log_begins() {
+            // The entry is purged. At most its term is left to compare.
+            let purged = group.status().purged.filter(|purged| purged.index == last);
+            !self.is_marked && purged.zip(archived).is_none_or(|(purged, archived)| purged == archived.place)
+        } else if let Some(own) = entry_at(group, last).await? {
+            archived.map_or(!self.is_marked, |archived| digest(archived) == digest(&own))
+        } else {
+            // The archive was read first, so a confirmed leader of the same history has committed all of it.
+            return Ok(match tokio::time::timeout(READ_INDEX_TIMEOUT, group.read_index()).await {
+                Ok(Ok(committed)) if committed < last => Continuity::Diverged,
+                Ok(_) | Err(_) => Continuity::Unknown,
+            });
+        };
+        if !is_same {
+            return Ok(Continuity::Diverged);
+        }
+        let Some(before) = self.resume_at.checked_sub(1) else {
+            return Ok(Continuity::Same { previous: None });
+        };
+        let previous = match self.entries.iter().find(|entry| entry.place.index == before) {
+            Some(entry) => Some(digest(entry)),
+            None => entry_at(group, before).await?.as_ref().map(digest),
+        };
+        Ok(Continuity::Same { previous })
+    }
+}
+
+/// A committed entry, if this replica has it.
+async fn entry_at<M: StateMachine>(
+    group: &ReplicationGroup<M>,
+    index: u64,
+) -> Result<Option<Committed>, GroupFault> {
+    Ok(group.committed(index).await?.into_iter().next().filter(|entry| entry.place.index == index))
+}

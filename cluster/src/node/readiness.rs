@@ -1,0 +1,50 @@
+//! Decides whether this node should receive traffic, and whether a rolling update may proceed to the next node.
+//!
+//! Readiness reflects the node's own state. A shard that has lost its quorum makes no node unready as long as another shard works:
+//! otherwise a load balancer would turn the failure of one shard into an outage of all.
+
+use super::NodeContext;
+use super::router::Router;
+use fen_api::standing::name;
+use fen_raft::GroupId;
+use futures_util::future::join_all;
+use std::time::Duration;
+
+/// How long a replica may take to apply what its leader has committed.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The reasons why the node is not ready; empty if it is.
+pub(crate) async fn not_ready(context: &NodeContext) -> Vec<String> {
+    let mut reasons = Vec::new();
+    let (directory, node) = (context.router.directory(), context.node.0);
+    if !directory.is_founded() {
+        reasons.push(context.not_founded());
+    } else if !directory.nodes.contains_key(&node) {
+        reasons.push("this node was removed from the cluster: stop it".to_owned());
+    } else if directory.leaving.contains(&node) {
+        // A removed node stops receiving the directory's log before the entry that retires it.
+        reasons.push("this node is leaving the cluster, or has left it".to_owned());
+    }
+    reasons.extend(context.router.fence().map(|fence| fence.words()));
+    let health = context.health().await;
+    let (working, failed): (Vec<_>, Vec<_>) = health.groups.iter().partition(|group| group.fault.is_empty());
+    if working.iter().all(|group| GroupId(group.group) == GroupId::DIRECTORY) {
+        reasons.extend(
+            failed.iter().map(|group| format!("{} cannot commit: {}", name(group.group), group.fault)),
+        );
+    }
+    let is_local = |group: &GroupId| {
+        *group == GroupId::DIRECTORY
+            || directory.shard(*group).is_some_and(|shard| shard.wanted.contains(&node))
+    };
+    let local = working.iter().map(|group| GroupId(group.group)).filter(is_local);
+    reasons.extend(join_all(local.map(|group| lag_of(&context.router, group))).await.into_iter().flatten());
+    reasons.extend(health.refusals);
+    reasons
+}
+
+/// Why the local replica of a working group is not up to date.
+async fn lag_of(router: &Router, group: GroupId) -> Option<String> {
+    let error = router.await_local_replica(group, CATCH_UP_TIMEOUT).await.err()?;
+    Some(format!("{}: this node's replica has not caught up with its leader: {error}", name(group.0)))
+}

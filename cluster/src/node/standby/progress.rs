@@ -1,0 +1,79 @@
+//! A standby reports its progress to the primary in `<archive>/<cluster>/standbys/<site name in hex>/progress`.
+//!
+//! The primary shows the reports in its status, and `fen cluster fence` waits for one before a planned switchover. They arrive only if
+//! both sites share the archive. A copy in one direction carries none.
+
+use super::{fence, folder_of};
+use crate::node::log_archive;
+use crate::node::router::Router;
+use data_encoding::HEXLOWER;
+use fen_raft::Executor;
+use fen_store::disk::Disk;
+use fen_store::log_archive::ArchiveFault;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use std::time::Duration;
+
+const STANDBYS: &str = "standbys";
+const PROGRESS: &str = "progress";
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// An older report is from a standby that is down or was decommissioned.
+const AGE_NS_MAX: u64 = 60_000_000_000;
+
+/// One standby's report. Times are in nanoseconds since 1970.
+#[derive(Clone, Serialize, Deserialize, Debug)]
+pub(super) struct Progress {
+    pub(super) site: String,
+    pub(super) written_at: u64,
+    /// The log time up to which the standby has applied everything.
+    pub(super) reached: u64,
+    /// Why its last round failed; empty if it succeeded.
+    pub(super) error: String,
+    /// Why it cannot apply the archive to its end; empty if it can.
+    pub(super) data_loss: String,
+}
+
+impl Progress {
+    pub(super) fn is_recent(&self, now: u64) -> bool {
+        now.saturating_sub(self.written_at) < AGE_NS_MAX
+    }
+}
+
+/// Writes a report, unless the archive has no folder for the cluster: then it is not mounted.
+pub(super) fn write(
+    disk: &dyn Disk,
+    cluster: u128,
+    progress: &Progress,
+    writer: u64,
+) -> Result<(), ArchiveFault> {
+    if log_archive::list(disk, &folder_of(cluster))?.is_empty() {
+        return Ok(());
+    }
+    let folder = folder_of(cluster).join(STANDBYS).join(HEXLOWER.encode(progress.site.as_bytes()));
+    disk.create_dir(&folder)
+        .map_err(|source| ArchiveFault::Disk { file: folder.display().to_string(), source })?;
+    fence::write(disk, &folder.join(PROGRESS), progress, writer)
+}
+
+/// All readable reports. An unreadable one confirms nothing, like a missing one.
+fn read_all(disk: &dyn Disk, cluster: u128) -> Vec<Progress> {
+    let folder = folder_of(cluster).join(STANDBYS);
+    let sites = log_archive::list(disk, &folder).unwrap_or_default();
+    sites.iter().filter_map(|site| fence::read(disk, &folder.join(site).join(PROGRESS)).ok()?).collect()
+}
+
+/// Polls this site's own archive for reports until the node stops.
+pub(super) async fn collect(
+    router: Router,
+    executor: Executor,
+    cluster: u128,
+    archive: Option<Arc<dyn Disk>>,
+) {
+    let Some(archive) = archive else { return };
+    loop {
+        let disk = archive.clone();
+        let reports = executor.aside(move || read_all(&*disk, cluster)).await;
+        router.sites().set_standbys(reports.unwrap_or_default());
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}

@@ -1,0 +1,152 @@
+//! Decides when a promoted standby takes over.
+//!
+//! | the primary | the standby | result |
+//! |---|---|---|
+//! | confirmed the fence | has applied everything up to the confirmation | takes over; nothing is lost |
+//! | is silent | has applied the archive to its end | takes over; the unarchived tail is lost, and the fence is unconfirmed |
+//! | keeps writing and does not confirm | | blocked |
+//! | | cannot read the archive, or apply it to its end | blocked |
+//!
+//! A blocked promotion completes when the cause goes away or the operators accept data loss.
+
+use std::time::Duration;
+
+/// The default of `every_seconds`, assumed for an archive that does not publish it.
+const ARCHIVE_INTERVAL_DEFAULT: Duration = Duration::from_secs(10);
+/// A running primary writes to its archive, and confirms a fence, within its archive interval plus this.
+const SILENCE_MARGIN: Duration = Duration::from_secs(5);
+/// How much longer the standby waits for a confirmation, or for the entries before it.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// What the standby knows about the primary. Log times are in nanoseconds since 1970.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Evidence<'a> {
+    /// The log time up to which the standby has applied everything.
+    pub(super) reached: u64,
+    /// The latest log time that the archive shows for any group.
+    pub(super) newest: u64,
+    /// The log time at which the primary stopped, if it has confirmed the fence.
+    pub(super) stopped_at: Option<u64>,
+    /// Why the archive cannot be applied to its end.
+    pub(super) obstacle: Option<&'a str>,
+    /// The primary's `every_seconds`.
+    pub(super) archive_interval: Option<Duration>,
+    /// The time since the fence was written; zero if it was not.
+    pub(super) since_fence: Duration,
+    /// The time since `newest` advanced.
+    pub(super) since_activity: Duration,
+    /// The time since `reached` advanced.
+    pub(super) since_progress: Duration,
+}
+
+/// The next step of a promotion.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Decision {
+    TakeOver,
+    Wait,
+    /// Taking over would lose data, for this reason.
+    Blocked(String),
+}
+
+impl Evidence<'_> {
+    pub(super) fn decide(&self, accepts_data_loss: bool) -> Decision {
+        match self.decide_without_loss() {
+            // Files that are in transit get time to arrive, and the primary gets time to confirm.
+            Decision::Blocked(_) if accepts_data_loss && self.since_fence > self.silence() => {
+                Decision::TakeOver
+            }
+            Decision::Blocked(_) if accepts_data_loss => Decision::Wait,
+            decision @ (Decision::TakeOver | Decision::Wait | Decision::Blocked(_)) => decision,
+        }
+    }
+
+    /// After this long without a write to its archive, the primary is presumed down.
+    fn silence(&self) -> Duration {
+        self.archive_interval.unwrap_or(ARCHIVE_INTERVAL_DEFAULT).saturating_add(SILENCE_MARGIN)
+    }
+
+    fn decide_without_loss(&self) -> Decision {
+        if self.stopped_at.is_some_and(|stopped_at| self.reached >= stopped_at) {
+            return Decision::TakeOver;
+        }
+        if let Some(obstacle) = self.obstacle {
+            return Decision::Blocked(obstacle.to_owned());
+        }
+        let (silence, timeout) = (self.silence(), self.silence().saturating_add(CONFIRMATION_TIMEOUT));
+        let lag_behind = |time: u64| Duration::from_nanos(time.saturating_sub(self.reached));
+        if let Some(stopped_at) = self.stopped_at {
+            if self.since_fence.min(self.since_progress) <= timeout {
+                return Decision::Wait;
+            }
+            let seconds = lag_behind(stopped_at).as_secs() + 1;
+            return Decision::Blocked(format!(
+                "the last {seconds} s of the primary's log have not arrived in the archive"
+            ));
+        }
+        // Later silence does not lift this: a failed link would otherwise complete the promotion while nobody is watching.
+        if self.since_fence.saturating_sub(self.since_activity) > timeout {
+            let reason = "the primary is still running and has not confirmed the fence, so both sites would accept payments";
+            return Decision::Blocked(reason.to_owned());
+        }
+        if self.since_fence.min(self.since_activity).min(self.since_progress) <= silence {
+            return Decision::Wait;
+        }
+        let lag = lag_behind(self.newest);
+        if lag > timeout {
+            let seconds = lag.as_secs();
+            return Decision::Blocked(format!("one group's archived log ends {seconds} s before the others"));
+        }
+        Decision::TakeOver
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: u64 = 1_000_000_000;
+
+    /// A primary that has been silent for so many seconds since the fence was written.
+    fn silent_for(seconds: u64) -> Evidence<'static> {
+        let elapsed = Duration::from_secs(seconds);
+        Evidence {
+            reached: 100 * SECOND,
+            newest: 101 * SECOND,
+            archive_interval: Some(Duration::from_secs(1)),
+            since_fence: elapsed,
+            since_activity: elapsed,
+            since_progress: elapsed,
+            ..Evidence::default()
+        }
+    }
+
+    #[test]
+    fn a_confirmed_and_applied_stop_needs_no_wait() {
+        assert_eq!(
+            Evidence { stopped_at: Some(100 * SECOND), ..silent_for(0) }.decide(false),
+            Decision::TakeOver
+        );
+    }
+
+    #[test]
+    fn silence_is_measured_in_the_primarys_archive_interval() {
+        assert_eq!(silent_for(5).decide(false), Decision::Wait);
+        assert_eq!(silent_for(7).decide(false), Decision::TakeOver);
+        assert_eq!(Evidence { archive_interval: None, ..silent_for(14) }.decide(false), Decision::Wait);
+    }
+
+    #[test]
+    fn known_loss_never_times_out_and_needs_acceptance() {
+        let long = silent_for(3_600);
+        for evidence in [
+            Evidence { obstacle: Some("a gap"), ..long },
+            Evidence { stopped_at: Some(102 * SECOND), ..long },
+            Evidence { since_activity: Duration::ZERO, ..long },
+            Evidence { since_activity: Duration::from_mins(10), ..long },
+            Evidence { newest: 200 * SECOND, ..long },
+        ] {
+            assert!(matches!(evidence.decide(false), Decision::Blocked(_)));
+            assert_eq!(evidence.decide(true), Decision::TakeOver);
+        }
+    }
+}

@@ -1,0 +1,224 @@
+//! `fen cluster fence`: a site stops serving, permanently.
+//!
+//! Unless another site has already taken over, this is the first step of a planned switchover. The command then fences only after a
+//! standby has applied everything up to the start of the command, and succeeds only after that standby has applied the rest.
+
+use super::{Debounce, LOOK_EVERY, lost, status_from_leader, typed};
+use crate::exit::{Exit, Failure, say};
+use crate::reach::{Reach, failure, wait};
+use clap::Args;
+use fen_api::{Client, wire};
+use fen_cluster::backup::Moment;
+use serde_json::json;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+/// How long a standby may take to reach a point in time.
+const STANDBY_TIMEOUT: Duration = Duration::from_mins(1);
+/// How long the site may take to confirm the fence, and then to record that in its archive.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Fence a site because another one takes its place: it stops serving, permanently.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  fen cluster fence --successor 10.1.0.1:7001 --endpoint 10.0.0.1:7001 --certificates li
+                                                                               a planned switchover: then promote the standby
+  fen cluster fence --lost --successor 10.1.0.1:7001 --endpoint 10.0.0.1:7001 --certificates li
+                                                                               payments that were lost with the site
+
+Before a planned switchover, a standby must confirm that it has caught up. If both sites share the log archive, it does so there and
+--successor is optional.")]
+pub(crate) struct Fence {
+    /// The id of the cluster to fence, so that nobody has to type it.
+    #[arg(long, value_name = "CLUSTER")]
+    confirm: Option<String>,
+    /// A client address of the standby, or of the site that has taken over. Several, separated by commas, are tried in turn.
+    #[arg(long, value_name = "ADDRESS")]
+    successor: Option<String>,
+    /// List the payments that this site has made and its successor does not have.
+    #[arg(long, requires = "successor")]
+    lost: bool,
+    /// Fence although no standby has confirmed that it has this site's payments.
+    #[arg(long)]
+    accept_data_loss: bool,
+    #[command(flatten)]
+    reach: Reach,
+}
+
+/// The site that `--successor` names.
+struct Successor {
+    reach: Reach,
+    client: Client,
+    /// `None` while it is still a standby.
+    takeover: Option<wire::TakeoverStatus>,
+}
+
+impl Successor {
+    async fn connect(arguments: &Fence, address: &str, cluster: &str) -> Result<Self, Failure> {
+        let reach = arguments.reach.at(address);
+        let client = reach.client()?;
+        let status = client.status().await.map_err(failure)?;
+        let takeover = status.takeover.filter(|takeover| takeover.cluster == cluster);
+        if takeover.is_none() && status.standby.is_none_or(|standby| standby.cluster != cluster) {
+            return Err(Failure::refused(format!(
+                "{address}: this site neither follows cluster {cluster} nor has taken over from it"
+            )));
+        }
+        if takeover.is_none() && arguments.lost {
+            return Err(Failure::refused(format!(
+                "{address}: this site has not taken over from cluster {cluster}"
+            ))
+            .help("fen cluster promote, on the standby"));
+        }
+        Ok(Self { reach, client, takeover })
+    }
+}
+
+/// Runs `fen cluster fence`.
+pub(crate) fn run(arguments: &Fence, json: bool) -> Result<Exit, Failure> {
+    wait(async {
+        let client = arguments.reach.client()?;
+        let status = client.status().await.map_err(failure)?;
+        let cluster = &status.cluster_id;
+        let successor = match &arguments.successor {
+            Some(address) => Some(Successor::connect(arguments, address, cluster).await?),
+            None => None,
+        };
+        let successor = successor.as_ref();
+        let takeover = successor.and_then(|successor| successor.takeover.as_ref());
+        // The server rejects a fence on a standby.
+        let is_planned = takeover.is_none() && !arguments.accept_data_loss && status.standby.is_none();
+        if status.fence.is_none() {
+            let question =
+                format!("Cluster {cluster} will stop serving, permanently. Type its id to confirm:");
+            typed(arguments.confirm.as_deref(), cluster, &question)?;
+            if is_planned {
+                check_switchover(&client, successor).await?;
+            }
+            let (site, term) = takeover.map_or(("", 0), |takeover| (&takeover.site, takeover.term));
+            client.fence(cluster, site, term).await.map_err(failure)?;
+        }
+        let is_confirmed = |fence: &wire::FenceStatus| fence.is_confirmed || fence.stopped_at > 0;
+        if await_fence(&client, is_confirmed).await?.is_none() {
+            return Err(Failure::unreachable("the fence is recorded, but not every shard has confirmed it")
+                .help("fen cluster status names the shard without a quorum; then repeat the command"));
+        }
+        if let Some((successor, takeover)) = successor.zip(takeover).filter(|_| arguments.lost) {
+            return lost::list(&client, &successor.client, &takeover.feed, json).await;
+        }
+        let stopped_at =
+            await_fence(&client, |fence| fence.stopped_at > 0).await?.map(|fence| fence.stopped_at);
+        // A site that was fenced earlier may have a successor that this command was not told about.
+        let awaits_standby = is_planned && (status.fence.is_none() || successor.is_some());
+        let standby =
+            if awaits_standby { Some(await_handover(&client, successor, stopped_at).await?) } else { None };
+        report(cluster, stopped_at, standby.as_deref(), json)
+    })
+}
+
+fn report(
+    cluster: &str,
+    stopped_at: Option<u64>,
+    standby: Option<&str>,
+    json: bool,
+) -> Result<Exit, Failure> {
+    let at = stopped_at.map(Moment::written);
+    say(&match (json, at, standby) {
+        (true, at, _) => format!("{}\n", json!({"cluster": cluster, "stopped_at": at, "standby": standby})),
+        (false, Some(at), Some(standby)) => format!(
+            "cluster {cluster} is fenced as of {at}, and standby {standby} has all of its data; next, on the standby: fen cluster promote\n"
+        ),
+        (false, Some(at), None) => format!("cluster {cluster} is fenced as of {at}\n"),
+        (false, None, _) => {
+            format!("cluster {cluster} is fenced; it has no log archive, or cannot write to it\n")
+        }
+    })?;
+    Ok(Exit::Done)
+}
+
+/// Verifies, before anything is changed, that a standby can take everything.
+async fn check_switchover(client: &Client, successor: Option<&Successor>) -> Result<(), Failure> {
+    let rejected = |reason: &str| {
+        Failure::refused(format!("the site was not fenced and keeps serving: {reason}")).help(
+            "name a working standby with --successor (ops/runbooks/SecondSite.md), or fence without one: --accept-data-loss",
+        )
+    };
+    let before = client.status().await.map_err(failure)?;
+    // Nodes of release 0.3.0 do not report their log time.
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos());
+    let now = if before.log_time > 0 { before.log_time } else { u64::try_from(now).unwrap_or(u64::MAX) };
+    await_standby(client, successor, now).await?.map_err(|reason| rejected(&reason))?;
+    let after = client.status().await.map_err(failure)?;
+    if after.split.is_some() || after.shards_last != before.shards_last {
+        return Err(rejected("a shard is being added, which a standby cannot follow"));
+    }
+    Ok(())
+}
+
+/// Waits until a standby has the fenced site's last entry, and returns its name.
+async fn await_handover(
+    client: &Client,
+    successor: Option<&Successor>,
+    stopped_at: Option<u64>,
+) -> Result<String, Failure> {
+    let incomplete = |reason: &str| {
+        Failure::unreachable(format!("the site is fenced, but no standby has its last entries yet: {reason}"))
+            .help("restore the path from the log archive to the standby, then repeat the command with --successor")
+    };
+    let stopped_at = stopped_at.ok_or_else(|| incomplete("the site cannot write to its log archive"))?;
+    await_standby(client, successor, stopped_at).await?.map_err(|reason| incomplete(&reason))
+}
+
+/// Waits until a standby has applied everything up to `log_time`. Returns its name, or the reason why none has.
+async fn await_standby(
+    client: &Client,
+    successor: Option<&Successor>,
+    log_time: u64,
+) -> Result<Result<String, String>, Failure> {
+    let (deadline, mut debounce) = (Instant::now() + STANDBY_TIMEOUT, Debounce::default());
+    loop {
+        let standbys = match successor {
+            Some(successor) => {
+                let status = status_from_leader(&successor.reach, &successor.client).await?;
+                if let Some(takeover) = status.takeover.filter(|takeover| takeover.at >= log_time) {
+                    return Ok(Ok(takeover.site));
+                }
+                status.standby.into_iter().collect()
+            }
+            None => client.status().await.map_err(failure)?.standbys,
+        };
+        // A pending promotion may be blocked only because this site still runs.
+        let may_catch_up =
+            |standby: &wire::StandbyStatus| standby.data_loss.is_empty() || standby.is_taking_over;
+        let (working, blocked): (Vec<_>, Vec<_>) = standbys.into_iter().partition(may_catch_up);
+        if let Some(standby) = working.iter().find(|standby| standby.reached >= log_time) {
+            return Ok(Ok(standby.site.clone()));
+        }
+        if debounce.persists(working.is_empty()) || Instant::now() > deadline {
+            return Ok(Err(match (working.first(), blocked.first()) {
+                (Some(standby), _) => {
+                    format!("standby {} is {} s behind", standby.site, standby.behind_ms.div_ceil(1_000))
+                }
+                (None, Some(standby)) => {
+                    format!("standby {} cannot follow: {}", standby.site, standby.data_loss)
+                }
+                (None, None) => "no standby reports its progress".to_owned(),
+            }));
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Polls the site's fence until it satisfies `is_done`; `None` on timeout.
+async fn await_fence(
+    client: &Client,
+    is_done: impl Fn(&wire::FenceStatus) -> bool,
+) -> Result<Option<wire::FenceStatus>, Failure> {
+    let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
+    loop {
+        let fence = client.status().await.map_err(failure)?.fence.filter(&is_done);
+        if fence.is_some() || Instant::now() > deadline {
+            return Ok(fence);
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}

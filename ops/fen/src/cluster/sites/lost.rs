@@ -1,0 +1,336 @@
+//! `fen cluster fence --lost`: lists what a fenced site committed and its successor does not have.
+//!
+//! Operators resubmit from this list, so every record is classified by what must be done with it. A record that moved no money, or that
+//! the ledger derived from another command, never appears as a payment.
+
+use crate::exit::{Exit, Failure, say};
+use crate::print::{count, currency, plural, unsigned_money};
+use crate::reach::failure;
+use fen_api::{Client, records};
+use fen_book::clearing::{Step, is_clearing, step_id};
+use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
+use fen_cluster::backup::Moment;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+/// The codes of the transfers that the ledger posts for loans, deposits, receivables and day-end.
+const LEDGER_CODES: Range<u16> = 9_100..9_500;
+
+/// What a lost record is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Kind {
+    /// A transfer that posted at once.
+    Payment,
+    /// A pending transfer that is still open or was posted.
+    Reservation,
+    /// The post of a pending transfer.
+    Post,
+    /// The void of a pending transfer that the successor still has.
+    Void,
+    /// A posting that the ledger made for another command.
+    LedgerPosting,
+    /// A cross-shard transfer that its payee's shard rejected or never decided.
+    Incomplete,
+}
+
+impl Kind {
+    fn of(record: &Transfer) -> Self {
+        if is_clearing(record.credit_account_id) {
+            Self::Incomplete
+        } else if LEDGER_CODES.contains(&record.code.get()) {
+            Self::LedgerPosting
+        } else if record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
+            Self::Void
+        } else if record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
+            Self::Post
+        } else if record.flags.contains(TransferFlags::PENDING) {
+            Self::Reservation
+        } else {
+            Self::Payment
+        }
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Payment => "payment",
+            Self::Reservation => "reservation",
+            Self::Post => "post",
+            Self::Void => "void",
+            Self::LedgerPosting => "ledger_posting",
+            Self::Incomplete => "incomplete",
+        }
+    }
+}
+
+/// Everything that the successor lacks.
+#[derive(Default)]
+struct Lost {
+    /// In the order of their timestamps.
+    transfers: Vec<(Kind, Transfer)>,
+    /// Lost reservations that were also voided or expired, so that nothing is left of them.
+    cancelled: Vec<TransferId>,
+    accounts: Vec<AccountId>,
+    other_commands: u64,
+}
+
+/// Runs `fen cluster fence --lost`.
+pub(super) async fn list(
+    client: &Client,
+    successor: &Client,
+    feed: &str,
+    json: bool,
+) -> Result<Exit, Failure> {
+    let lost = Lost::fetch(client, successor, feed).await?;
+    say(&if json { format!("{}\n", lost.json()) } else { lost.text() })?;
+    let needs_action = lost.transfers.iter().any(|(kind, _)| *kind != Kind::Incomplete)
+        || !lost.accounts.is_empty()
+        || lost.other_commands > 0;
+    Ok(if needs_action { Exit::Refused } else { Exit::Done })
+}
+
+impl Lost {
+    async fn fetch(client: &Client, successor: &Client, feed: &str) -> Result<Self, Failure> {
+        let (mut position, mut lost) = (feed.to_owned(), Self::default());
+        let (mut missing, mut expired) = (BTreeMap::new(), BTreeSet::new());
+        loop {
+            let page = client.lost(&position).await.map_err(failure)?;
+            let transfers = page.transfers.iter().map(records::transfer).collect::<Result<Vec<_>, _>>();
+            let transfers = transfers
+                .map_err(|error| Failure::unreachable(format!("a payment cannot be read: {error}")))?;
+            if !transfers.is_empty() {
+                let ids: Vec<_> = transfers.iter().map(|transfer| transfer.id).collect();
+                let found = successor.lookup_transfers(&ids).await.map_err(failure)?;
+                let absent = transfers.into_iter().zip(found).filter(|(_, found)| found.is_none());
+                missing.extend(absent.map(|(transfer, _)| (transfer.id, transfer)));
+            }
+            let opened: Vec<_> =
+                page.accounts.iter().map(|id| AccountId::new(records::wide(Some(*id)))).collect();
+            if !opened.is_empty() {
+                let found = successor.lookup_accounts(&opened).await.map_err(failure)?;
+                lost.accounts.extend(
+                    opened.into_iter().zip(found).filter(|(_, found)| found.is_none()).map(|(id, _)| id),
+                );
+            }
+            expired.extend(page.expired.iter().map(|id| TransferId::new(records::wide(Some(*id)))));
+            lost.other_commands += page.others;
+            if page.is_end {
+                lost.classify(missing, expired);
+                return Ok(lost);
+            }
+            position = page.position;
+        }
+    }
+
+    fn classify(&mut self, mut missing: BTreeMap<TransferId, Transfer>, expired: BTreeSet<TransferId>) {
+        let expired = undo_split_steps(&mut missing, expired);
+        let is_void = |record: &&Transfer| record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
+        let voided = missing.values().filter(is_void).map(|void| void.pending_id);
+        let cancelled: BTreeSet<TransferId> =
+            voided.chain(expired).filter(|id| missing.contains_key(id)).collect();
+        let remains =
+            |record: &Transfer| !cancelled.contains(&record.id) && !cancelled.contains(&record.pending_id);
+        self.transfers =
+            missing.into_values().filter(remains).map(|record| (Kind::of(&record), record)).collect();
+        self.transfers.sort_by_key(|(_, record)| record.timestamp);
+        self.cancelled = cancelled.into_iter().collect();
+    }
+
+    fn of_kinds<'a>(&'a self, kinds: &'a [Kind]) -> impl Iterator<Item = &'a (Kind, Transfer)> {
+        self.transfers.iter().filter(|(kind, _)| kinds.contains(kind))
+    }
+
+    fn json(&self) -> Value {
+        let list = |kinds: &[Kind]| {
+            self.of_kinds(kinds).map(|(kind, record)| record_json(*kind, record)).collect::<Vec<_>>()
+        };
+        json!({
+            "payments": list(&[Kind::Payment, Kind::Post]),
+            "reservations": list(&[Kind::Reservation]),
+            "voids": list(&[Kind::Void]),
+            "ledger_postings": list(&[Kind::LedgerPosting]),
+            "incomplete": list(&[Kind::Incomplete]),
+            "cancelled_reservations": self.cancelled.iter().map(|id| id.get().to_string()).collect::<Vec<_>>(),
+            "accounts": self.accounts.iter().map(|id| id.get().to_string()).collect::<Vec<_>>(),
+            "other_commands": self.other_commands,
+        })
+    }
+
+    fn text(&self) -> String {
+        let mut lines: Vec<String> =
+            self.accounts.iter().map(|account| format!("account {account} was opened")).collect();
+        lines.extend(self.transfers.iter().map(|(kind, record)| record_text(*kind, record)));
+        let total = |kinds: &[Kind]| self.of_kinds(kinds).count() as u64;
+        let payments = total(&[Kind::Payment, Kind::Post]);
+        let advice = if payments > 0 { ": resubmit in this order, with the same ids and flags" } else { "" };
+        lines.push(format!(
+            "{} {} lost with this site{advice}",
+            count(payments),
+            plural(payments, "payment was", "payments were")
+        ));
+        let summaries = [
+            (
+                total(&[Kind::Reservation, Kind::Void]),
+                "reservations and voids, to resubmit with their flags and never as payments",
+            ),
+            (
+                total(&[Kind::LedgerPosting]),
+                "ledger postings, which return when you repeat their loan, deposit or day-end command",
+            ),
+            (
+                total(&[Kind::Incomplete]),
+                "incomplete cross-shard transfers, which never succeeded and need no action",
+            ),
+            (self.cancelled.len() as u64, "reservations that were voided or expired, and need no action"),
+            (
+                self.other_commands,
+                "other commands that may be missing, such as limits, products and loan events",
+            ),
+        ];
+        let summaries = summaries.into_iter().filter(|(number, _)| *number > 0);
+        lines.extend(summaries.map(|(number, label)| format!("{label}: {}", count(number))));
+        lines.join("\n") + "\n"
+    }
+}
+
+/// A shard split voids a reservation between customers that it separates, and holds the amount again under a derived id. Removes both
+/// steps, and makes what ended such a hold refer to the client's reservation. Returns `expired` with the same correction.
+fn undo_split_steps(
+    missing: &mut BTreeMap<TransferId, Transfer>,
+    expired: BTreeSet<TransferId>,
+) -> Vec<TransferId> {
+    let is_release = |record: &Transfer| record.id == step_id(record.pending_id, Step::Release);
+    let releases = missing.values().filter(|record| is_release(record));
+    let originals: BTreeMap<TransferId, TransferId> =
+        releases.map(|release| (step_id(release.pending_id, Step::Hold), release.pending_id)).collect();
+    missing.retain(|id, record| !is_release(record) && !originals.contains_key(id));
+    let original = |id: TransferId| originals.get(&id).copied().unwrap_or(id);
+    for record in missing.values_mut() {
+        record.pending_id = original(record.pending_id);
+    }
+    expired.into_iter().map(original).collect()
+}
+
+fn flag_names(record: &Transfer) -> Vec<&'static str> {
+    TransferFlags::NAMES
+        .iter()
+        .filter(|(_, flag)| record.flags.contains(*flag))
+        .map(|(name, _)| *name)
+        .collect()
+}
+
+fn record_json(kind: Kind, record: &Transfer) -> Value {
+    json!({
+        "id": record.id.get().to_string(),
+        "kind": kind.name(),
+        "debit_account_id": record.debit_account_id.get().to_string(),
+        "credit_account_id": record.credit_account_id.get().to_string(),
+        "amount": record.amount.get().to_string(),
+        "ledger": record.ledger.get(),
+        "code": record.code.get(),
+        "flags": flag_names(record),
+        "pending_id": record.pending_id.get().to_string(),
+        "timeout": record.timeout.get(),
+        "user_data_128": record.user_data_128.to_string(),
+        "user_data_64": record.user_data_64.to_string(),
+        "user_data_32": record.user_data_32,
+        "timestamp": record.timestamp.get(),
+    })
+}
+
+fn record_text(kind: Kind, record: &Transfer) -> String {
+    let what = match kind {
+        Kind::Payment => "payment".to_owned(),
+        Kind::Reservation => "reservation".to_owned(),
+        Kind::Post => format!("post of reservation {}", record.pending_id),
+        Kind::Void => format!("void of reservation {}", record.pending_id),
+        Kind::LedgerPosting => format!("ledger posting with code {}, do not resubmit", record.code.get()),
+        Kind::Incomplete => "incomplete, do not resubmit".to_owned(),
+    };
+    let (ledger, flags) = (record.ledger.get(), flag_names(record));
+    let flags = if flags.is_empty() { String::new() } else { format!("  [{}]", flags.join(", ")) };
+    format!(
+        "{}  {}  {} {}  account {} to account {}  {what}{flags}",
+        Moment::written(record.timestamp.get()),
+        record.id,
+        unsigned_money(ledger, record.amount.get()),
+        currency(ledger),
+        record.debit_account_id,
+        record.credit_account_id
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::clearing::clearing_account;
+    use fen_book::{Code, LedgerCode, Stamp};
+
+    const PENDING: TransferFlags = TransferFlags::PENDING;
+    const POST: TransferFlags = TransferFlags::POST_PENDING_TRANSFER;
+    const VOID: TransferFlags = TransferFlags::VOID_PENDING_TRANSFER;
+
+    fn record(id: u128, flags: TransferFlags, pending_id: u128) -> Transfer {
+        Transfer {
+            id: TransferId::new(id),
+            flags,
+            pending_id: TransferId::new(pending_id),
+            ..Transfer::default()
+        }
+    }
+
+    /// Classifies records that were committed in this order.
+    fn classify(records: &[Transfer], expired: &[u128]) -> (Vec<(Kind, u128)>, Lost) {
+        let stamped = (1..)
+            .zip(records)
+            .map(|(time, record)| (record.id, Transfer { timestamp: Stamp::new(time), ..*record }));
+        let mut lost = Lost::default();
+        lost.classify(stamped.collect(), expired.iter().copied().map(TransferId::new).collect());
+        (lost.transfers.iter().map(|(kind, record)| (*kind, record.id.get())).collect(), lost)
+    }
+
+    #[test]
+    fn only_records_that_moved_a_clients_money_are_payments() {
+        let clearing = clearing_account(1, 2, LedgerCode::new(156)).unwrap();
+        let records = [
+            record(1, PENDING, 0),
+            record(2, VOID, 1),
+            record(3, PENDING, 0),
+            record(9, PENDING, 0),
+            record(4, POST, 9),
+            record(5, VOID, 77),
+            record(6, TransferFlags::NONE, 0),
+            Transfer { code: Code::new(9_200), ..record(7, TransferFlags::NONE, 0) },
+            Transfer { credit_account_id: clearing, ..record(8, PENDING, 0) },
+        ];
+        let (kinds, lost) = classify(&records, &[3, 78]);
+        let expected = [
+            (Kind::Reservation, 9),
+            (Kind::Post, 4),
+            (Kind::Void, 5),
+            (Kind::Payment, 6),
+            (Kind::LedgerPosting, 7),
+            (Kind::Incomplete, 8),
+        ];
+        assert_eq!(kinds, expected);
+        let json = lost.json();
+        assert_eq!(json["cancelled_reservations"], json!(["1", "3"]));
+        assert_eq!(json["payments"].as_array().unwrap().len(), 2);
+        assert_eq!(json["payments"][0]["flags"], json!(["post_pending_transfer"]));
+        assert!(lost.text().contains("2 payments were lost"));
+    }
+
+    #[test]
+    fn a_reservation_that_a_split_moved_is_not_cancelled() {
+        let step = |step| step_id(TransferId::new(1), step).get();
+        let records = [
+            record(1, PENDING, 0),
+            record(step(Step::Release), VOID, 1),
+            record(step(Step::Hold), PENDING, 0),
+            record(2, POST, step(Step::Hold)),
+        ];
+        let (kinds, lost) = classify(&records, &[]);
+        assert_eq!(kinds, [(Kind::Reservation, 1), (Kind::Post, 2)]);
+        assert_eq!(lost.transfers[1].1.pending_id, TransferId::new(1));
+    }
+}

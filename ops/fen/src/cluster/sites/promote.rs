@@ -1,0 +1,153 @@
+//! `fen cluster promote`: a standby takes over from its primary.
+
+use super::{Debounce, LOOK_EVERY, status_from_leader, typed};
+use crate::exit::{Failure, say};
+use crate::reach::{Reach, failure, wait};
+use clap::Args;
+use fen_api::{Client, wire};
+use fen_cluster::backup::Moment;
+use serde_json::json;
+use std::time::{Duration, Instant};
+
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(90);
+const DATA_LOSS_HELP: &str =
+    "fix the cause (ops/runbooks/SecondSite.md), or repeat the command with --accept-data-loss";
+
+/// Have a standby site take over from the site that it follows.
+#[derive(Args, Debug)]
+#[command(after_help = "Example:
+  fen cluster promote --endpoint 10.1.0.1:7001 --certificates li
+
+Where grants are in force, a second person gives the same command within an hour. Otherwise you are asked for the site's name; a script gives it
+with --confirm.
+
+All shards are cut at one point in time, so no payment is half applied. If the primary is down, whatever it had not archived is lost and it
+cannot confirm the fence: the command warns of both. `fen cluster fence --lost` lists the loss once the primary runs again.
+
+The command is rejected if the standby cannot apply the whole archive, or if the primary keeps running without confirming the fence.")]
+pub(crate) struct Promote {
+    /// The standby site's name, so that nobody has to type it.
+    #[arg(long, value_name = "SITE")]
+    confirm: Option<String>,
+    /// Take over although payments that the primary acknowledged are known to be missing, or the primary still accepts payments.
+    #[arg(long)]
+    accept_data_loss: bool,
+    #[command(flatten)]
+    reach: Reach,
+}
+
+/// Runs `fen cluster promote`.
+pub(crate) fn run(arguments: &Promote, json: bool) -> Result<(), Failure> {
+    let takeover = wait(take_over(arguments))?;
+    let wire::TakeoverStatus { site, cluster, at, feed, term, fence_fault, is_fence_confirmed, is_lossless } =
+        takeover;
+    let at = Moment::written(at);
+    if !is_fence_confirmed {
+        let reason = if fence_fault.is_empty() { "it has not confirmed the fence" } else { &fence_fault };
+        eprintln!(
+            "fen: THE OLD SITE IS NOT FENCED and may still accept payments: {reason}\n  \
+             help: keep clients away from it, and as soon as it is reachable run: fen cluster fence --endpoint FIRST --successor THIS"
+        );
+    }
+    if !is_lossless {
+        eprintln!(
+            "fen: anything that the old site acknowledged after {at} is missing here\n  \
+             help: list it with: fen cluster fence --lost --endpoint FIRST --successor THIS"
+        );
+    }
+    say(&if json {
+        let result = json!({
+            "site": site, "cluster": cluster, "at": at, "feed": feed, "term": term,
+            "fenced": is_fence_confirmed, "lossless": is_lossless,
+        });
+        format!("{result}\n")
+    } else if is_lossless {
+        format!(
+            "site {site} has taken over and serves customers; cluster {cluster} is fenced, and nothing was lost\n"
+        )
+    } else {
+        format!(
+            "site {site} has taken over and serves customers, with the state of cluster {cluster} as of {at}\n"
+        )
+    })
+}
+
+async fn take_over(arguments: &Promote) -> Result<wire::TakeoverStatus, Failure> {
+    let client = arguments.reach.client()?;
+    let status = client.status().await.map_err(failure)?;
+    if let (None, Some(takeover)) = (&status.standby, status.takeover) {
+        return Ok(takeover);
+    }
+    let standby = status.standby.ok_or_else(|| {
+        Failure::refused("this site is no standby: there is nothing to take over")
+            .help("name an address of the standby with --endpoint")
+    })?;
+    if status.access != "closed" || arguments.confirm.is_some() {
+        let question = format!(
+            "Site {} is {} s behind cluster {}, and will replace it permanently. Type the site's name to confirm:",
+            standby.site,
+            standby.behind_ms.div_ceil(1_000),
+            standby.cluster
+        );
+        typed(arguments.confirm.as_deref(), &standby.site, &question)?;
+    }
+    if arguments.accept_data_loss {
+        client.promote_accepting_data_loss(&standby.site).await.map_err(failure)?;
+    } else {
+        // The standby enforces this too, but a promotion that it has recorded stays pending.
+        if !standby.is_taking_over {
+            check_no_data_loss(&arguments.reach, &client).await?;
+        }
+        client.promote(&standby.site).await.map_err(failure)?;
+    }
+    await_takeover(&arguments.reach, &client).await
+}
+
+async fn check_no_data_loss(reach: &Reach, client: &Client) -> Result<(), Failure> {
+    let mut debounce = Debounce::default();
+    loop {
+        let standby = status_from_leader(reach, client).await?.standby;
+        let Some(standby) = standby.filter(|standby| !standby.data_loss.is_empty()) else { return Ok(()) };
+        if debounce.persists(true) {
+            return Err(Failure::refused(format!(
+                "nothing was changed, because {}",
+                describe_loss(&standby)
+            ))
+            .help(DATA_LOSS_HELP));
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+async fn await_takeover(reach: &Reach, client: &Client) -> Result<wire::TakeoverStatus, Failure> {
+    let (deadline, mut debounce) = (Instant::now() + TAKEOVER_TIMEOUT, Debounce::default());
+    loop {
+        let status = status_from_leader(reach, client).await?;
+        if let Some(takeover) = status.takeover {
+            return Ok(takeover);
+        }
+        let standby = status.standby.unwrap_or_default();
+        if debounce.persists(!standby.data_loss.is_empty()) {
+            return Err(Failure::refused(format!(
+                "the promotion is pending, and completes by itself once the cause is gone: {}",
+                describe_loss(&standby)
+            ))
+            .help(DATA_LOSS_HELP));
+        }
+        if Instant::now() > deadline {
+            let reason =
+                if standby.fault.is_empty() { String::new() } else { format!(": {}", standby.fault) };
+            return Err(Failure::unreachable(format!("the promotion has not completed yet{reason}"))
+                .help("check fen cluster status; the command is safe to repeat"));
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+fn describe_loss(standby: &wire::StandbyStatus) -> String {
+    format!(
+        "taking over would lose everything after {}: {}",
+        Moment::written(standby.reached),
+        standby.data_loss
+    )
+}

@@ -1,0 +1,371 @@
+//! Disaster recovery and readiness, with real processes: no command reports a success that it has not verified.
+
+use crate::nodes::{Nodes, until};
+use fen_cluster::local::Layout;
+use serde_json::{Value, json};
+use std::fs;
+use std::path::Path;
+use std::process::Output;
+
+const PRIMARY: u64 = 1;
+const STANDBY: u64 = 9;
+const CLUSTER: &str = "00000000000000000000000000c0ffee";
+
+fn edit_config(nodes: &Nodes, node: u64, edit: impl FnOnce(String) -> String) {
+    fs::write(nodes.config(node), edit(fs::read_to_string(nodes.config(node)).unwrap())).unwrap();
+}
+
+/// Copies a directory tree in one direction, as `rsync` does. Files that vanish meanwhile are skipped.
+fn copy_tree(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        let target = to.join(entry.file_name());
+        if entry.path().is_dir() {
+            copy_tree(&entry.path(), &target);
+        } else if let Ok(bytes) = fs::read(entry.path()) {
+            fs::write(to.join("copying"), bytes).unwrap();
+            fs::rename(to.join("copying"), target).unwrap();
+        }
+    }
+}
+
+fn stderr(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+/// A one-node primary with a log archive, two accounts and a backup.
+struct Sites {
+    nodes: Nodes,
+}
+
+impl Sites {
+    async fn new() -> Self {
+        let mut nodes = Nodes::new();
+        let archive = nodes.folder().join("archive");
+        fs::create_dir(&archive).unwrap();
+        nodes.write_config(PRIMARY, CLUSTER);
+        edit_config(&nodes, PRIMARY, |text| {
+            format!("{text}[archive]\ndirectory = \"{}\"\nevery_seconds = 1\n", archive.display())
+        });
+        nodes.start(PRIMARY);
+        nodes.done(&["cluster", "init", "node-1.toml"]);
+        let sites = Self { nodes };
+        let accounts = [1, 2].map(|id| json!({"id": id, "ledger": 156, "code": 1}));
+        sites.exec(PRIMARY, &json!({"op": "create_accounts", "events": accounts}));
+        sites.pay(1);
+        sites.succeed(PRIMARY, &["cluster", "backup", "backup"]);
+        sites.await_archived().await;
+        sites
+    }
+
+    fn address(&self, node: u64) -> String {
+        self.nodes.endpoints(&[node]).remove(0)
+    }
+
+    fn run(&self, node: u64, words: &[&str]) -> Output {
+        self.nodes.run(&[words, &["--endpoint", &self.address(node), "--json"]].concat())
+    }
+
+    fn succeed(&self, node: u64, words: &[&str]) -> Value {
+        let output = self.run(node, words);
+        assert!(output.status.success(), "{words:?}: {}", stderr(&output));
+        serde_json::from_slice(&output.stdout).unwrap_or_default()
+    }
+
+    fn rejected(&self, node: u64, words: &[&str]) -> String {
+        let output = self.run(node, words);
+        assert_eq!(output.status.code(), Some(1), "{words:?}: {}", stderr(&output));
+        stderr(&output)
+    }
+
+    fn status(&self, node: u64) -> Value {
+        serde_json::from_slice(&self.run(node, &["cluster", "status"]).stdout).unwrap()
+    }
+
+    fn exec(&self, node: u64, command: &Value) -> String {
+        Nodes::exec(&["--endpoint", &self.address(node)], &format!("{command}\n"))
+    }
+
+    fn transfer(&self, id: u64, flags: &[&str], pending_id: u64) {
+        let event = json!({
+            "id": id, "debit_account_id": 1, "credit_account_id": 2, "amount": 1, "ledger": 156, "code": 1,
+            "flags": flags, "pending_id": pending_id,
+        });
+        let response = self.exec(PRIMARY, &json!({"op": "create_transfers", "events": [event]}));
+        assert!(response.contains("\"created\""), "{response}");
+    }
+
+    fn pay(&self, id: u64) {
+        self.transfer(id, &[], 0);
+    }
+
+    fn has_credits(&self, node: u64, amount: u64) -> bool {
+        let response = self.exec(node, &json!({"op": "lookup_accounts", "ids": ["2"]}));
+        response.contains(&format!("\"credits_posted\":\"{amount}\""))
+    }
+
+    fn span(&self, backups: &str) -> Value {
+        let output = self.nodes.run(&["cluster", "archive", backups, "--archive", "archive", "--json"]);
+        serde_json::from_slice(&output.stdout).unwrap()
+    }
+
+    /// Waits until everything up to now can be restored, and returns the latest such time.
+    async fn await_archived(&self) -> String {
+        let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_nanos();
+        let now = fen_cluster::backup::Moment::written(u64::try_from(now).unwrap());
+        let mut end = String::new();
+        until("the logs are archived", async || {
+            let span = self.span("backup");
+            span["moments"].as_array().unwrap().last().unwrap()["until"]
+                .as_str()
+                .unwrap()
+                .clone_into(&mut end);
+            end > now
+        })
+        .await;
+        end
+    }
+
+    fn copy(&self, from: &str, to: &str) {
+        copy_tree(&self.nodes.folder().join(from), &self.nodes.folder().join(to));
+    }
+
+    /// Starts a standby that follows the archive in this directory.
+    fn follow(&mut self, archive: &str) {
+        self.nodes.write_config(STANDBY, "beef");
+        let site = format!(
+            "site = \"north\"\nbackup = \"backup\"\narchive = \"{archive}\"\nnodes = [\"node-9.toml\"]\n"
+        );
+        fs::write(self.nodes.folder().join("north.toml"), site).unwrap();
+        self.nodes.done(&["cluster", "follow", "north.toml"]);
+        self.nodes.start(STANDBY);
+    }
+}
+
+const FENCE: [&str; 4] = ["cluster", "fence", "--confirm", CLUSTER];
+const PROMOTE: [&str; 4] = ["cluster", "promote", "--confirm", "north"];
+const PROMOTE_WITH_LOSS: [&str; 5] = ["cluster", "promote", "--confirm", "north", "--accept-data-loss"];
+
+#[tokio::test]
+async fn a_planned_switchover_needs_a_standby_and_loses_nothing() {
+    let mut sites = Sites::new().await;
+    assert!(sites.rejected(PRIMARY, &FENCE).contains("no standby"));
+    sites.follow("archive");
+    sites.pay(2);
+    assert_eq!(sites.succeed(PRIMARY, &FENCE)["standby"], "north");
+    let takeover = sites.succeed(STANDBY, &PROMOTE);
+    assert_eq!((&takeover["fenced"], &takeover["lossless"]), (&json!(true), &json!(true)));
+    assert!(sites.has_credits(STANDBY, 2));
+}
+
+#[tokio::test]
+async fn after_a_split_neither_fence_nor_promote_proceeds_without_accepting_the_loss() {
+    let mut sites = Sites::new().await;
+    sites.follow("archive");
+    sites.succeed(PRIMARY, &["cluster", "add-shard", "--nodes", "1"]);
+    until("the primary reports the standby", async || {
+        sites.status(PRIMARY)["troubles"].to_string().contains("cannot follow")
+    })
+    .await;
+    assert!(sites.rejected(PRIMARY, &FENCE).contains("added a shard"));
+    assert!(sites.rejected(STANDBY, &PROMOTE).contains("added a shard"));
+    sites.pay(2);
+    assert_eq!(sites.status(STANDBY)["standby"]["taking_over"], false);
+
+    assert_eq!(sites.succeed(STANDBY, &PROMOTE_WITH_LOSS)["lossless"], false);
+    let lost = sites.run(PRIMARY, &["cluster", "fence", "--lost", "--successor", &sites.address(STANDBY)]);
+    let lost: Value = serde_json::from_slice(&lost.stdout).unwrap_or_else(|_| panic!("{}", stderr(&lost)));
+    assert_eq!(lost["payments"][0]["id"], "2", "{lost}");
+}
+
+#[tokio::test]
+async fn a_fence_that_the_primary_cannot_see_is_not_reported_and_the_loss_is_classified() {
+    let mut sites = Sites::new().await;
+    // From here on neither directory sees the other's writes.
+    sites.copy("archive", "copy");
+    sites.follow("copy");
+    assert_eq!(sites.succeed(STANDBY, &PROMOTE)["fenced"], false);
+    sites.pay(2);
+    sites.transfer(3, &["pending"], 0);
+    sites.transfer(4, &["void_pending_transfer"], 3);
+    sites.transfer(5, &["pending"], 0);
+
+    let lost =
+        sites.run(PRIMARY, &[&FENCE[..], &["--lost", "--successor", &sites.address(STANDBY)]].concat());
+    let lost: Value = serde_json::from_slice(&lost.stdout).unwrap_or_else(|_| panic!("{}", stderr(&lost)));
+    let ids = |list: &str| {
+        lost[list].as_array().unwrap().iter().map(|record| record["id"].clone()).collect::<Vec<_>>()
+    };
+    assert_eq!(
+        (ids("payments"), ids("reservations"), ids("voids")),
+        (vec![json!("2")], vec![json!("5")], vec![])
+    );
+    assert_eq!(lost["cancelled_reservations"], json!(["3"]));
+}
+
+#[tokio::test]
+async fn a_standby_does_not_take_over_from_a_primary_that_keeps_writing() {
+    let mut sites = Sites::new().await;
+    sites.copy("archive", "copy");
+    sites.follow("copy");
+    std::thread::scope(|scope| {
+        let operator = scope.spawn(|| {
+            assert!(sites.rejected(STANDBY, &PROMOTE).contains("still running"));
+            sites.pay(2);
+            sites.succeed(PRIMARY, &[&FENCE[..], &["--successor", &sites.address(STANDBY)]].concat());
+            sites.succeed(STANDBY, &PROMOTE)
+        });
+        while !operator.is_finished() {
+            sites.copy("archive", "copy");
+            std::thread::sleep(std::time::Duration::from_millis(200));
+        }
+        assert_eq!(operator.join().unwrap()["lossless"], true);
+    });
+    assert!(sites.has_credits(STANDBY, 2));
+}
+
+#[tokio::test]
+async fn a_node_on_an_older_disk_does_not_append_to_the_archive() {
+    let mut sites = Sites::new().await;
+    sites.nodes.kill(PRIMARY);
+    sites.copy("node-1", "image");
+    sites.nodes.start(PRIMARY);
+    (2..=4).for_each(|id| sites.pay(id));
+    sites.succeed(PRIMARY, &["cluster", "backup", "abandoned"]);
+    let end = sites.await_archived().await;
+    sites.nodes.kill(PRIMARY);
+    let folder = sites.nodes.folder().to_owned();
+    fs::remove_dir_all(folder.join("node-1")).unwrap();
+    fs::rename(folder.join("image"), folder.join("node-1")).unwrap();
+    sites.nodes.start(PRIMARY);
+    (11..=50).for_each(|id| sites.pay(id));
+    until("status reports the fork", async || {
+        sites.status(PRIMARY)["troubles"].to_string().contains("different history")
+    })
+    .await;
+    until("the archive is marked", async || {
+        sites.span("backup")["diverged"].as_array().unwrap().contains(&json!(1))
+    })
+    .await;
+
+    let cleanup =
+        sites.nodes.run(&["cluster", "archive", "backup", "--archive", "archive", "--remove", "--json"]);
+    assert_eq!(cleanup.status.code(), Some(1));
+    assert_eq!(serde_json::from_slice::<Value>(&cleanup.stdout).unwrap()["removed"], false);
+
+    // The archive still restores the abandoned history.
+    sites.nodes.write_config(STANDBY, "beef");
+    sites.nodes.done(&[
+        "cluster",
+        "restore",
+        "backup",
+        "--until",
+        &end,
+        "--archive",
+        "archive",
+        "node-9.toml",
+    ]);
+    sites.nodes.start(STANDBY);
+    assert!(sites.has_credits(STANDBY, 4));
+
+    // An empty archive takes the new history, and a backup of the abandoned one is not combined with it.
+    fs::rename(folder.join("archive").join(CLUSTER), folder.join("old-archive")).unwrap();
+    sites.nodes.kill(PRIMARY);
+    sites.nodes.start(PRIMARY);
+    let end = sites.await_archived().await;
+    sites.nodes.write_config(8, "feed");
+    let mixed = sites.nodes.run(&[
+        "cluster",
+        "restore",
+        "abandoned",
+        "--until",
+        &end,
+        "--archive",
+        "archive",
+        "node-8.toml",
+    ]);
+    assert!(stderr(&mixed).contains("different history"), "{}", stderr(&mixed));
+    sites.nodes.done(&[
+        "cluster",
+        "restore",
+        "backup",
+        "--until",
+        &end,
+        "--archive",
+        "archive",
+        "node-8.toml",
+    ]);
+    sites.nodes.start(8);
+    assert!(sites.has_credits(8, 41));
+}
+
+/// A cluster whose nodes answer readiness probes.
+async fn probed_cluster(size: u64) -> Nodes {
+    let mut nodes = Nodes::new();
+    for node in 1..=size {
+        nodes.write_config(node, "c0ffee");
+        let port = Layout::free_port(1).unwrap();
+        edit_config(&nodes, node, |text| format!("watch_address = \"127.0.0.1:{port}\"\n{text}"));
+        nodes.start(node);
+    }
+    let configs: Vec<String> = (1..=size).map(|node| format!("node-{node}.toml")).collect();
+    let words = ["cluster", "init", "--shards", "3"].into_iter().chain(configs.iter().map(String::as_str));
+    nodes.done(&words.collect::<Vec<_>>());
+    until("all nodes are ready", async || (1..=size).all(|node| is_ready(&nodes, node))).await;
+    nodes
+}
+
+fn is_ready(nodes: &Nodes, node: u64) -> bool {
+    nodes.run(&["cluster", "ready", "--config", &format!("node-{node}.toml")]).status.success()
+}
+
+#[tokio::test]
+async fn a_shard_without_a_quorum_leaves_the_remaining_nodes_ready() {
+    let mut nodes = probed_cluster(5).await;
+    let status = nodes.run(&["cluster", "status", "--json", "--endpoint", &nodes.endpoints(&[1])[0]]);
+    let status: Value = serde_json::from_slice(&status.stdout).unwrap();
+    let shards = &status["groups"].as_array().unwrap()[1..];
+    let breaks_one_shard = |pair: &[u64; 2]| {
+        let has_both = |shard: &&Value| {
+            pair.iter().all(|node| shard["wanted"].as_array().unwrap().contains(&json!(node)))
+        };
+        shards.iter().filter(has_both).count() == 1
+    };
+    let lost = (1..5).flat_map(|a| (a + 1..=5).map(move |b| [a, b])).find(breaks_one_shard).unwrap();
+    for node in lost {
+        nodes.kill(node);
+    }
+    let left: Vec<u64> = (1..=5).filter(|node| !lost.contains(node)).collect();
+    let endpoints = nodes.endpoints(&left).join(",");
+    until("the shard is reported down", async || {
+        String::from_utf8_lossy(&nodes.run(&["cluster", "status", "--endpoint", &endpoints]).stdout)
+            .contains("cannot commit")
+    })
+    .await;
+    for node in left {
+        until("the node is ready", async || is_ready(&nodes, node)).await;
+    }
+}
+
+#[tokio::test]
+async fn a_removed_node_and_a_node_that_receives_no_entries_are_not_ready() {
+    let mut nodes = probed_cluster(4).await;
+    nodes.done(&["cluster", "remove-node", "--node", "4", "--endpoint", &nodes.endpoints(&[1])[0]]);
+    until("the removed node is not ready", async || !is_ready(&nodes, 4)).await;
+
+    // Node 3 reaches its peers, but listens where they do not look for it.
+    nodes.kill(3);
+    let (client, port) = (nodes.endpoints(&[3]).remove(0), Layout::free_port(1).unwrap());
+    edit_config(&nodes, 3, |text| {
+        let peer = text.lines().find_map(|line| line.strip_prefix("peer_address = ")).unwrap();
+        let moved = text.replace(peer, &format!("\"127.0.0.1:{port}\""));
+        format!("{moved}[advertise]\npeer = {peer}\nclient = \"{client}\"\n")
+    });
+    nodes.start(3);
+    until("node 3 reports that it lags", async || {
+        let probe = nodes.run(&["cluster", "ready", "--config", "node-3.toml"]);
+        !probe.status.success() && String::from_utf8_lossy(&probe.stdout).contains("has not caught up")
+    })
+    .await;
+    until("its peers are ready", async || is_ready(&nodes, 1) && is_ready(&nodes, 2)).await;
+}
