@@ -15,7 +15,8 @@ const USAGE: &str = "\
 usage: cargo xtask test      all tests, as CI runs them
        cargo xtask test --changed [BASE]
                              tests of what differs from BASE (where this branch left origin/main), and of what is built from it
-       cargo xtask check     format, lints, tests and docs, as CI runs them (all of CI: .ci/run)
+       cargo xtask lint      formatting, clippy and the API docs of every package, as CI runs them
+       cargo xtask check     lint, then test (all of CI: .ci/run)
        cargo xtask fix       formats, and applies the lints' own suggestions
        cargo xtask bless     writes the golden scripts' answers anew, then checks that every form of the ledger
                              gives them; review the difference like code
@@ -81,20 +82,18 @@ const TEST: &[&str] = &[
     "--features=fen-loadgen/chaos",
 ];
 
-/// The same with all code that there is, for lints that run with the compiler. The simulator's planted bugs are compiled so that
-/// they stay plantable; only the simulator plants one. Packages send traces, so CI's tests do, too.
-const TEST_LINTED: &[&str] = &[
-    "test",
-    "--locked",
-    "--workspace",
-    "--features=fen-loadgen/chaos,fen-sim/planted,fen/traces,fen-relay/kafka",
-];
+/// The optional features that CI enables. The simulator's injected bugs are compiled so that they keep building; only the simulator
+/// activates one. Packages export traces, so CI tests that too.
+const CI_FEATURES: &str = "--features=fen-loadgen/chaos,fen-sim/planted,fen/traces,fen-relay/kafka";
 
-const CHECK: &[CargoStep] = &[
+/// The tests of every package, with the optional features.
+const TEST_WITH_FEATURES: &[&str] = &["test", "--locked", "--workspace", CI_FEATURES];
+
+const LINT: &[CargoStep] = &[
     step(&["fmt", "--all", "--check"]),
-    step(&["clippy", "--workspace", "--all-targets", "--", "--deny", "warnings"]),
+    step(&["clippy", "--locked", "--workspace", "--all-targets", CI_FEATURES, "--", "--deny", "warnings"]),
     CargoStep {
-        arguments: &["doc", "--workspace", "--no-deps"],
+        arguments: &["doc", "--locked", "--workspace", "--no-deps", CI_FEATURES],
         variable: Some(("RUSTDOCFLAGS", "--deny warnings")),
     },
 ];
@@ -116,11 +115,17 @@ const BLESS: &[CargoStep] = &[
     step(&["test", "--package", "fen-script"]),
 ];
 
+/// Checks formatting, runs clippy on every target and builds the API docs of every package.
+fn lint() -> Result<(), ExitCode> {
+    install_kafka_client()?;
+    take(LINT)
+}
+
 /// All tests, or those of what has changed.
 fn test(arguments: &[String]) -> Result<(), ExitCode> {
-    let all = if tests::are_linted() {
+    let all = if std::env::var_os("FEN_TEST_FEATURES").is_some() {
         install_kafka_client()?;
-        TEST_LINTED
+        TEST_WITH_FEATURES
     } else {
         TEST
     };
@@ -387,7 +392,8 @@ fn main() -> ExitCode {
     let (habit, rest) = arguments.split_first().map_or(("", &[][..]), |(first, rest)| (first.as_str(), rest));
     let done = match habit {
         "test" => test(rest),
-        "check" => take(CHECK).and_then(|()| tests::run(TEST, None)),
+        "lint" => lint(),
+        "check" => lint().and_then(|()| tests::run(TEST, None)),
         "fix" => take(FIX),
         "bless" => take(BLESS),
         "proto" => cargo(&["run", "--quiet", "--locked", "--package", "fen-api-generate"]),

@@ -1,7 +1,5 @@
 //! All tests: built by one call of cargo, and run up to three programs at a time, as many of them wait for disks, clocks and processes.
 //!
-//! With the variable [`LINTED`] the lints look at all code while it is compiled, benches too, so that CI reads everything once.
-//!
 //! Each program has its package's folder and `CARGO_MANIFEST_DIR`, as cargo gives it. Its output is printed when it ends, so that two
 //! don't mix. All are run, whatever fails.
 
@@ -12,14 +10,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
-
-/// Set by `.ci/run`, which has the lints run with the compiler.
-const LINTED: &str = "FEN_LINTED";
-
-/// Whether lints look at all code while it is compiled.
-pub(crate) fn are_linted() -> bool {
-    std::env::var_os(LINTED).is_some()
-}
 
 /// Builds with these arguments of cargo, and runs what was built, and the examples of the documentation. Where `only` names folders of
 /// packages, no other tests are run: all are built, as fewer packages would ask for other features of what they share, and what has not
@@ -38,10 +28,6 @@ pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Resul
         built?;
         scope.spawn(|| take(Kind::Other));
         scope.spawn(|| take(Kind::Other));
-        if are_linted() {
-            // Together with the tests, cargo would make tests of the examples, which tests start.
-            crate::cargo(&[arguments, &["--no-run", "--benches"]].concat())?;
-        }
         crate::cargo(&[arguments, &["--doc"]].concat())
     });
     let failed = queue.state().failed.clone();
