@@ -1,5 +1,5 @@
-// Live figures: what bears `data-live` and an id is taken anew from the same page every few seconds; what is `soon` there, sooner. All
-// else works without this. A button at the end of the page holds them still.
+// Live updates. Elements with `data-live` and an id are reloaded from the same page every few seconds, or more often if marked `soon`.
+// Everything else works without this script. A button at the end of the page pauses the updates.
 "use strict";
 const EVERY_MS = 3000;
 const SOON_MS = 400;
@@ -22,7 +22,7 @@ async function renew() {
   if (!answer.ok || answer.redirected) return;
   const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
   for (const old of document.querySelectorAll(LIVE)) {
-    // Whoever is writing or choosing there is left alone.
+    // Do not replace an element in which the user is typing or selecting.
     if (old.contains(document.activeElement) || old.querySelector("details[open]")) continue;
     const now = fresh.getElementById(old.id);
     if (now && !isPaused) old.replaceWith(document.adoptNode(now));
@@ -32,7 +32,7 @@ async function renew() {
 function again() {
   if (!document.querySelector(LIVE)) return;
   const wait = document.querySelector('[data-live="soon"]') ? SOON_MS : EVERY_MS;
-  // A node that is away for a moment is asked again.
+  // If the node is briefly unavailable, retry.
   setTimeout(() => renew().catch(() => {}).finally(again), wait);
 }
 

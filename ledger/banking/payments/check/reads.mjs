@@ -1,9 +1,9 @@
-// Has iso20022.js read Fen's camt.053, and write a pain.001 of its own: `node reads.mjs STATEMENT OUT`
+// Uses iso20022.js to read Fen's camt.053 and to write a pain.001: `node reads.mjs STATEMENT OUT`
 import { readFileSync, writeFileSync } from 'node:fs';
 import { CashManagementEndOfDayReport, ISO20022 } from 'iso20022.js';
 
 const [statement, out] = process.argv.slice(2);
-// The schema lets the bank that keeps the account go unnamed, as Fen does; this library takes its name for granted.
+// The schema allows the account servicer's name to be omitted, as Fen does, but this library requires it.
 const named = readFileSync(statement, 'utf8')
   .replace('</Ccy>', '</Ccy><Svcr><FinInstnId><Othr><Id>1</Id></Othr></FinInstnId></Svcr>');
 const read = CashManagementEndOfDayReport.fromXML(named);
