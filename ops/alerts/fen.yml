@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Each alert has a runbook of its name in ops/runbooks.
+# Prometheus alert rules. Each alert has a runbook of the same name in ops/runbooks.
 groups:
   - name: fen
     rules:
@@ -7,148 +7,148 @@ groups:
         for: 30s
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is not responding"
           runbook: ops/runbooks/FenNodeDown.md
       - alert: FenCannotCommit
         expr: max by (group) (fen_group_can_commit) == 0
         for: 10s
         labels: { severity: page }
         annotations:
-          summary: '{{ if eq $labels.group "0" }}the directory commits nothing: payments go on, the cluster cannot be changed{{ else }}shard {{ $labels.group }} commits nothing: its customers cannot pay{{ end }}'
+          summary: '{{ if eq $labels.group "0" }}the cluster directory cannot commit: payments continue, but the cluster cannot be reconfigured{{ else }}shard {{ $labels.group }} cannot commit: its customers cannot pay{{ end }}'
           runbook: ops/runbooks/FenCannotCommit.md
       - alert: FenCommandPassedOver
         expr: max by (group) (increase(fen_commands_passed_over[1d])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "group {{ $labels.group }}: a command failed an assertion; it was passed over, and its sender was told"
+          summary: "group {{ $labels.group }}: a command failed an assertion and was skipped; the caller received an error"
           runbook: ops/runbooks/FenCommandPassedOver.md
       - alert: FenPeerRefused
         expr: max by (peer) (fen_peer_refused) == 1
         for: 30s
         labels: { severity: page }
         annotations:
-          summary: "node {{ $labels.peer }} is refused by its peers: see whether its disk was restored"
+          summary: "node {{ $labels.peer }} is rejected by its peers: check whether its disk was restored"
           runbook: ops/runbooks/FenPeerRefused.md
       - alert: FenMemberStopped
         expr: max by (node, group) (fen_member_stopped) == 1
         for: 30s
         labels: { severity: page }
         annotations:
-          summary: "node {{ $labels.node }}: its member of group {{ $labels.group }} has stopped by itself"
+          summary: "node {{ $labels.node }}: its replica of group {{ $labels.group }} has stopped itself"
           runbook: ops/runbooks/FenMemberStopped.md
       - alert: FenNoLeader
-        # The leader may be a node that Prometheus does not know: a group that commits has one.
+        # Prometheus may not be scraping the leader, but a group that can commit must have one.
         expr: max by (group) (fen_group_leads) == 0 unless max by (group) (fen_group_can_commit) == 1
         for: 10s
         labels: { severity: page }
         annotations:
-          summary: '{{ if eq $labels.group "0" }}nobody leads the directory: payments go on, the cluster cannot be changed{{ else }}nobody leads shard {{ $labels.group }}: its customers cannot pay{{ end }}'
+          summary: '{{ if eq $labels.group "0" }}the cluster directory has no leader: payments continue, but the cluster cannot be reconfigured{{ else }}shard {{ $labels.group }} has no leader: its customers cannot pay{{ end }}'
           runbook: ops/runbooks/FenNoLeader.md
       - alert: FenNoSpareVoter
         expr: min by (group) (fen_group_spare_voters) == 0
         for: 2m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ if eq $labels.group "0" }}the directory{{ else }}shard {{ $labels.group }}{{ end }}: with one more node lost it stops'
+          summary: '{{ if eq $labels.group "0" }}the cluster directory{{ else }}shard {{ $labels.group }}{{ end }} will lose its quorum if one more node fails'
           runbook: ops/runbooks/FenNoSpareVoter.md
       - alert: FenMemberLags
         expr: fen_member_lag_entries > 10000
         for: 2m
         labels: { severity: ticket }
         annotations:
-          summary: "node {{ $labels.member }} lacks {{ $value }} entries of group {{ $labels.group }}"
+          summary: "node {{ $labels.member }} is {{ $value }} log entries behind in group {{ $labels.group }}"
           runbook: ops/runbooks/FenMemberLags.md
       - alert: FenElectionsOften
         expr: increase(fen_group_term[10m]) > 5
         labels: { severity: ticket }
         annotations:
-          summary: "group {{ $labels.group }} elected {{ $value }} times in ten minutes"
+          summary: "group {{ $labels.group }} held {{ $value }} elections in ten minutes"
           runbook: ops/runbooks/FenElectionsOften.md
       - alert: FenLogWritesSlow
         expr: histogram_quantile(0.99, rate(fen_log_write_seconds_bucket[5m])) > 0.05
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }}: one write in a hundred takes more than 50 ms"
+          summary: "{{ $labels.instance }}: p99 log write latency is above 50 ms"
           runbook: ops/runbooks/FenLogWritesSlow.md
       - alert: FenBusy
         expr: sum by (instance) (rate(fen_calls_total{outcome="busy"}[5m])) > 1
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} turns clients away: more waits than it can hold"
+          summary: "{{ $labels.instance }} is overloaded and is rejecting client calls"
           runbook: ops/runbooks/FenBusy.md
       - alert: FenStrangers
         expr: increase(fen_connections_refused_total{reason=~"stranger|refused|garbled|too_large"}[10m]) > 10
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} refused {{ $value }} connections ({{ $labels.reason }})"
+          summary: "{{ $labels.instance }} rejected {{ $value }} connections ({{ $labels.reason }})"
           runbook: ops/runbooks/FenStrangers.md
       - alert: FenDiskFills
-        # Where there is room again, the hours before do not count.
+        # Ignore the trend of the past hours once enough space has been freed.
         expr: fen_disk_free_bytes / fen_disk_bytes < 0.1 or fen_disk_free_bytes / fen_disk_bytes < 0.5 and predict_linear(fen_disk_free_bytes[6h], 86400) < 0
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }}: its disk is full soon"
+          summary: "{{ $labels.instance }}: the data disk will soon be full"
           runbook: ops/runbooks/FenDiskFills.md
       - alert: FenClockOff
         expr: abs(fen_clock_ahead_seconds) > 0.25
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "node {{ $labels.node }}: its clock is {{ $value }} s from most others'"
+          summary: "node {{ $labels.node }}: its clock differs from most other nodes by {{ $value }} s"
           runbook: ops/runbooks/FenClockOff.md
       - alert: FenTimeAhead
         expr: min by (group) (fen_shard_time_ahead_seconds > 0) > 1
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "shard {{ $labels.group }}: its payments are stamped {{ $value }} s ahead of the clock"
+          summary: "shard {{ $labels.group }}: payment timestamps are {{ $value }} s ahead of the clock"
           runbook: ops/runbooks/FenTimeAhead.md
       - alert: FenCertificateEnds
         expr: fen_certificate_days < 21
         labels: { severity: ticket }
         annotations:
-          summary: "node {{ $labels.node }}: its certificate ends in {{ $value }} days"
+          summary: "node {{ $labels.node }}: its certificate expires in {{ $value }} days"
           runbook: ops/runbooks/FenCertificateEnds.md
       - alert: FenBackupOld
         expr: time() - max(fen_backup_timestamp_seconds) > 172800 or max(fen_backup_checked) == 0 or absent(fen_backup_timestamp_seconds)
         for: 1h
         labels: { severity: ticket }
         annotations:
-          summary: "no backup of the last two days was found right"
+          summary: "no verified backup in the last two days, or the latest backup failed verification"
           runbook: ops/runbooks/FenBackupOld.md
       - alert: FenArchiveBehind
         expr: min by (group) (fen_archive_behind_seconds) > 120
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "group {{ $labels.group }}: nothing was archived for {{ $value }} s; a lost site would cost as much"
+          summary: "group {{ $labels.group }}: the log archive is {{ $value }} s behind; losing the site would lose that much data"
           runbook: ops/runbooks/FenArchiveBehind.md
       - alert: FenStandbyBehind
         expr: min by (site) (fen_standby_behind_seconds) > 60
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "standby {{ $labels.site }} is {{ $value }} s behind; so much would be lost with the first site"
+          summary: "standby {{ $labels.site }} is {{ $value }} s behind; losing the primary site would lose that much data"
           runbook: ops/runbooks/FenStandbyBehind.md
       - alert: FenArchiveGap
         expr: increase(fen_archive_gaps_total[1h]) > 0
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }}: log was cut before it was archived; take a backup now"
+          summary: "{{ $labels.instance }}: the log was truncated before it was archived; take a backup now"
           runbook: ops/runbooks/FenArchiveGap.md
       - alert: FenRelayBehind
         expr: max by (target) (fen_relay_lag_seconds) > 300
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.target }} has lacked events for {{ $value }} s"
+          summary: "{{ $labels.target }} is {{ $value }} s behind on event delivery"
           runbook: ops/runbooks/FenRelayBehind.md
       - alert: FenRelaySetAside
         expr: max by (target) (fen_relay_set_aside_events) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.target }} did not take {{ $value }} events; they wait to be sent again"
+          summary: "{{ $labels.target }} did not accept {{ $value }} events; they are dead-lettered until replayed"
           runbook: ops/runbooks/FenRelaySetAside.md

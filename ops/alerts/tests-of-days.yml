@@ -1,9 +1,9 @@
-# promtool test rules ops/alerts/tests-of-days.yml: what takes hours to show. Every ten seconds of three days would take a minute.
+# promtool test rules ops/alerts/tests-of-days.yml: alerts that take hours to fire. Evaluating three days at ten-second intervals would take a minute.
 rule_files: [fen.yml]
 evaluation_interval: 10m
 
 tests:
-  - name: a disk is full within a day, another one has room, and a third has got some again
+  - name: one disk will fill within a day, one has free space, and one has had space freed
     interval: 10m
     input_series:
       - series: fen_disk_free_bytes{instance="a"}
@@ -24,7 +24,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, instance: a }
             exp_annotations:
-              summary: "a: its disk is full soon"
+              summary: "a: the data disk will soon be full"
               runbook: ops/runbooks/FenDiskFills.md
 
   - name: the nightly backup has stopped
@@ -42,5 +42,5 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket }
             exp_annotations:
-              summary: "no backup of the last two days was found right"
+              summary: "no verified backup in the last two days, or the latest backup failed verification"
               runbook: ops/runbooks/FenBackupOld.md

@@ -3,7 +3,7 @@ rule_files: [fen.yml]
 evaluation_interval: 10s
 
 tests:
-  - name: nobody can pay on shard 1, and somebody finds that shard 2 commits
+  - name: no node can commit on shard 1, and one node can commit on shard 2
     interval: 10s
     input_series:
       - series: fen_group_can_commit{node="1",group="1"}
@@ -22,10 +22,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, group: "1" }
             exp_annotations:
-              summary: "shard 1 commits nothing: its customers cannot pay"
+              summary: "shard 1 cannot commit: its customers cannot pay"
               runbook: ops/runbooks/FenCannotCommit.md
 
-  - name: nobody commits in the directory, and customers pay all the same
+  - name: the cluster directory cannot commit, but payments continue
     interval: 10s
     input_series:
       - series: fen_group_can_commit{node="1",group="0"}
@@ -36,10 +36,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, group: "0" }
             exp_annotations:
-              summary: "the directory commits nothing: payments go on, the cluster cannot be changed"
+              summary: "the cluster directory cannot commit: payments continue, but the cluster cannot be reconfigured"
               runbook: ops/runbooks/FenCannotCommit.md
 
-  - name: shard 1 is led by a node that Prometheus does not know, shard 2 by nobody
+  - name: the leader of shard 1 is not scraped, and shard 2 has no leader
     interval: 10s
     input_series:
       - series: fen_group_leads{node="1",group="1"}
@@ -56,10 +56,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, group: "2" }
             exp_annotations:
-              summary: "nobody leads shard 2: its customers cannot pay"
+              summary: "shard 2 has no leader: its customers cannot pay"
               runbook: ops/runbooks/FenNoLeader.md
 
-  - name: shard 1 is stamped ahead of every clock, shard 2 only ahead of one that is behind
+  - name: shard 1 is ahead of every clock, and shard 2 is ahead of only a slow clock
     interval: 10s
     input_series:
       - series: fen_shard_time_ahead_seconds{node="1",group="1"}
@@ -76,10 +76,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, group: "1" }
             exp_annotations:
-              summary: "shard 1: its payments are stamped 60 s ahead of the clock"
+              summary: "shard 1: payment timestamps are 60 s ahead of the clock"
               runbook: ops/runbooks/FenTimeAhead.md
 
-  - name: a command is passed over
+  - name: a command is skipped
     interval: 15s
     input_series:
       - series: fen_commands_passed_over{node="1",group="2"}
@@ -92,10 +92,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, group: "2" }
             exp_annotations:
-              summary: "group 2: a command failed an assertion; it was passed over, and its sender was told"
+              summary: "group 2: a command failed an assertion and was skipped; the caller received an error"
               runbook: ops/runbooks/FenCommandPassedOver.md
 
-  - name: a certificate ends
+  - name: a certificate is about to expire
     interval: 1m
     input_series:
       - series: fen_certificate_days{node="1"}
@@ -110,10 +110,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, node: "1" }
             exp_annotations:
-              summary: "node 1: its certificate ends in 20 days"
+              summary: "node 1: its certificate expires in 20 days"
               runbook: ops/runbooks/FenCertificateEnds.md
 
-  - name: a node runs on an older copy of its disk, and two peers refuse it
+  - name: two peers reject a node that runs on an outdated copy of its disk
     interval: 10s
     input_series:
       - series: fen_peer_refused{node="2",peer="1"}
@@ -128,10 +128,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, peer: "1" }
             exp_annotations:
-              summary: "node 1 is refused by its peers: see whether its disk was restored"
+              summary: "node 1 is rejected by its peers: check whether its disk was restored"
               runbook: ops/runbooks/FenPeerRefused.md
 
-  - name: shard 1 has two of three voters, the directory all
+  - name: shard 1 has two of three voters, and the cluster directory has all three
     interval: 10s
     input_series:
       - series: fen_group_spare_voters{node="1",group="0"}
@@ -146,10 +146,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, group: "1" }
             exp_annotations:
-              summary: "shard 1: with one more node lost it stops"
+              summary: "shard 1 will lose its quorum if one more node fails"
               runbook: ops/runbooks/FenNoSpareVoter.md
 
-  - name: a member has stopped by itself
+  - name: a replica has stopped itself
     interval: 10s
     input_series:
       - series: fen_member_stopped{node="3",group="1"}
@@ -160,10 +160,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, node: "3", group: "1" }
             exp_annotations:
-              summary: "node 3: its member of group 1 has stopped by itself"
+              summary: "node 3: its replica of group 1 has stopped itself"
               runbook: ops/runbooks/FenMemberStopped.md
 
-  - name: an endpoint is dead, and later some events were set aside; the relay that waits says nothing of it
+  - name: an endpoint is down and events are later dead-lettered; the waiting relay reports neither
     interval: 1m
     input_series:
       - series: fen_relay_lag_seconds{target="shop"}
@@ -182,17 +182,17 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, target: shop }
             exp_annotations:
-              summary: "shop has lacked events for 421 s"
+              summary: "shop is 421 s behind on event delivery"
               runbook: ops/runbooks/FenRelayBehind.md
       - eval_time: 7m
         alertname: FenRelaySetAside
         exp_alerts:
           - exp_labels: { severity: ticket, target: shop }
             exp_annotations:
-              summary: "shop did not take 8 events; they wait to be sent again"
+              summary: "shop did not accept 8 events; they are dead-lettered until replayed"
               runbook: ops/runbooks/FenRelaySetAside.md
 
-  - name: a standby does not follow any more
+  - name: a standby has stopped following
     interval: 30s
     input_series:
       - series: fen_standby_behind_seconds{node="1",site="north"}
@@ -207,5 +207,5 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, site: north }
             exp_annotations:
-              summary: "standby north is 160 s behind; so much would be lost with the first site"
+              summary: "standby north is 160 s behind; losing the primary site would lose that much data"
               runbook: ops/runbooks/FenStandbyBehind.md

@@ -1,7 +1,7 @@
-# Three nodes on one machine, for trying out: README.md says how bank/ and the image are made. A bank runs one node a machine.
+# Three nodes on one machine, for evaluation; in production, run one node per machine. README.md explains how to create bank/ and the image.
 x-node: &node
   image: fen:latest
-  # Reads bank/, which another user may own; by itself the image runs as a user of its own.
+  # Needed to read bank/, which another user may own. By default the image runs as a dedicated user.
   user: "0:0"
   restart: on-failure
   stop_grace_period: 30s

@@ -1,30 +1,30 @@
-# Settings of the chart; README.md has the steps.
+# Chart settings. See README.md for instructions.
 
-# The cluster's id: 32 hexadecimal digits, drawn once for ever (openssl rand -hex 16).
+# The permanent cluster id: 32 random hexadecimal digits (openssl rand -hex 16).
 cluster: ""
 
-# The node ids of the pods, in order. A pod that lost its volume gets an id that was never used.
+# The node ids of the pods, in order. A pod that has lost its volume needs an id that has never been used.
 nodes: [1, 2, 3]
 
-# How many shards the cluster is founded with. More can be added later.
+# The initial number of shards. More can be added later.
 shards: 1
 
-# How many nodes hold each shard, where there are so many: 3 or 5. It counts when the cluster is founded.
+# Replicas per shard, if there are enough nodes: 3 or 5. Applies only when the cluster is initialised.
 replicas: 3
 
 image:
   repository: fen
-  tag: ""                     # the chart's release where it is empty
+  tag: ""                     # defaults to the chart's release
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Secrets with certificates; README.md shows how they are made.
+# Secrets that hold certificates. README.md shows how to create them.
 certificates:
   nodes: fen-nodes            # authority.pem, and each node's certificate under its pod's name: fen-0.pem, fen-0.key, ...
-  operator: fen-operator      # authority.pem, client.pem and client.key of somebody with the role operator
-  backup: ""                  # the same of somebody with the role auditor; the operator's where it is empty, until grants are in force
+  operator: fen-operator      # authority.pem, client.pem and client.key for a principal with the role operator
+  backup: ""                  # the same for the role auditor; defaults to the operator's secret, which works until grants are enforced
 
-# Each pod's own disk. Local disks are fastest: three copies are kept anyway.
+# Each pod's volume. Local disks are fastest, and Fen already stores three copies.
 storage:
   size: 100Gi
   class: ""
@@ -33,19 +33,19 @@ resources:
   requests: { cpu: "2", memory: 8Gi }
   limits: { memory: 8Gi }
 
-# Where pods run. No two of them share a machine; an empty topologyKey allows it, for trying out.
+# Pod placement. No two pods share a machine unless topologyKey is empty, which is meant for evaluation.
 nodeSelector: {}
 tolerations: []
 topologyKey: kubernetes.io/hostname
 
-# Further host names by which browsers and clients reach the cluster.
+# Additional host names that browsers and clients use to reach the cluster.
 hosts: []
 
-# Further lines for every node's configuration, such as [limits], [clients] or [security.tokens]: `fen start --help` shows all keys.
-# Keys that the chart sets itself are refused: use the values `hosts` and `archive`.
+# Extra configuration for every node, such as [limits], [clients] or [security.tokens]. `fen start --help` lists all keys.
+# Keys that the chart sets are rejected here; use the values `hosts` and `archive` instead.
 config: ""
 
-# A volume that all nodes share (ReadWriteMany): any moment can be restored from it and a backup.
+# A volume shared by all nodes (ReadWriteMany). Together with a backup, it allows point-in-time recovery.
 archive:
   claim: ""
   everySeconds: 10
@@ -53,21 +53,21 @@ archive:
 backup:
   enabled: false
   schedule: "30 1 * * *"
-  claim: ""                   # a volume for the backups, on another site if you can
-  secret: ""                  # encrypts them: a secret with the key `backup.key`
-  # Restores the newest backup into a pod of its own, and verifies its books. Needs Kubernetes 1.29.
+  claim: ""                   # the backup volume, preferably at another site
+  secret: ""                  # a secret with the key `backup.key`, used to encrypt backups
+  # Restores the latest backup in a separate pod and verifies the ledger. Requires Kubernetes 1.29.
   test:
-    schedule: ""              # such as "30 4 * * 0"; never where it is empty
-    auditor: service/backup   # a name with the role auditor, where grants are in force
-    size: ""                  # room for the books of all shards; storage.size where it is empty
+    schedule: ""              # for example "30 4 * * 0"; empty disables the test
+    auditor: service/backup   # a principal with the role auditor, used if grants are enforced
+    size: ""                  # disk space for the data of all shards; defaults to storage.size
 
-# With the Prometheus operator: scrape the nodes and take over the alerts.
+# Scrapes the nodes and installs the alert rules. Requires the Prometheus operator.
 monitoring:
   enabled: false
-  labels: {}                  # as your Prometheus selects monitors and rules by
+  labels: {}                  # the labels by which your Prometheus selects monitors and rules
 
-# A change of the cluster's nodes, asked for by each `helm upgrade` while it is set; README.md, "Replace a node".
+# A membership change, requested by every `helm upgrade` while it is set. See "Replace a node" in README.md.
 change:
-  add: 0                      # this node joins
-  lost: 0                     # and takes the place of this one
-  remove: 0                   # or this node leaves for good, after it has handed over all that it holds
+  add: 0                      # the node to add
+  lost: 0                     # the lost node that it replaces
+  remove: 0                   # alternatively, the node to remove permanently after its replicas have been moved

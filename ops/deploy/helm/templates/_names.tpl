@@ -29,7 +29,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ join "," $addresses }}
 {{- end }}
 
-{{/* What every container of the chart may not do. */}}
+{{/* Security restrictions for every container in the chart. */}}
 {{- define "fen.container" -}}
 image: {{ include "fen.image" . }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -57,7 +57,7 @@ imagePullSecrets:
 {{- end }}
 {{- end }}
 
-{{/* A node's configuration: the chart's `sections`, each a list of lines, with those of the value `config` added to them.
+{{/* A node's configuration: the chart's `sections`, each a list of lines, merged with the sections of the value `config`.
 TOML allows a section only once. The lines before the first section have the name "". */}}
 {{- define "fen.toml" -}}
 {{- $sections := deepCopy .sections }}
@@ -69,7 +69,7 @@ TOML allows a section only once. The lines before the first section have the nam
     {{- $key := regexFind `^\s*\w+\s*=` $line | trimSuffix "=" | trim }}
     {{- range get $.sections $section | default list }}
       {{- if hasPrefix (printf "%s =" $key) . }}
-        {{- fail (printf "config: the chart sets %s itself; values.yaml has the values for it" (printf "%s.%s" $section $key | trimPrefix ".")) }}
+        {{- fail (printf "config: the chart sets %s itself; use the corresponding value in values.yaml" (printf "%s.%s" $section $key | trimPrefix ".")) }}
       {{- end }}
     {{- end }}
     {{- $_ := set $sections $section (append (get $sections $section | default list) $line) }}
@@ -83,8 +83,8 @@ TOML allows a section only once. The lines before the first section have the nam
 {{- end }}
 {{- end }}
 
-{{/* A pod that gives the cluster one order. Takes a dictionary: `context`, the chart's; `arguments`; the `secret` with who orders it,
-and its `items`, if not all; further `mounts`; a `restartPolicy`, if not OnFailure. */}}
+{{/* A pod that sends one command to the cluster. Takes a dictionary: the chart's `context`; `arguments`; the `secret` with the caller's
+certificate, and its `items` if only some are needed; extra `mounts`; and a `restartPolicy` (default OnFailure). */}}
 {{- define "fen.order" -}}
 {{- include "fen.pod" .context }}
 restartPolicy: {{ .restartPolicy | default "OnFailure" }}

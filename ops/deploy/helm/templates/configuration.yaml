@@ -1,5 +1,5 @@
 {{- $name := include "fen.name" . }}
-# One configuration a pod, under the pod's name.
+# One configuration per pod, keyed by pod name.
 apiVersion: v1
 kind: ConfigMap
 metadata:

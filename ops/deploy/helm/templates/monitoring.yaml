@@ -1,7 +1,7 @@
 {{- if .Values.monitoring.enabled }}
 {{- $name := include "fen.name" . }}
 {{- $secret := .Values.certificates.operator }}
-# All pods of the release are asked, so whoever joins is watched.
+# Scrapes all pods of the release, so new nodes are monitored automatically.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -20,7 +20,7 @@ spec:
         cert: { secret: { name: {{ $secret }}, key: client.pem } }
         keySecret: { name: {{ $secret }}, key: client.key }
       relabelings:
-        # As the alerts name it.
+        # The job name that the alert rules use.
         - { action: replace, targetLabel: job, replacement: fen }
         - { action: replace, sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance }
 ---

@@ -7,22 +7,22 @@ metadata:
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ len .Values.nodes }}
-  # No pod is ready before the cluster is founded, which takes all of them.
+  # No pod is ready until the cluster is initialised, which requires all pods to be running.
   podManagementPolicy: Parallel
-  # One after the other, each when the one before serves again and has had time to catch up.
+  # Update one pod at a time, after the previous one is ready and has had time to catch up.
   updateStrategy: { type: RollingUpdate }
   minReadySeconds: 15
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
   selector:
     matchLabels: {{- include "fen.selector" . | nindent 6 }}
-  # Nothing in here may depend on `nodes`: a changed template starts a rolling update, which would stop a healthy pod while
+  # The template must not depend on `nodes`: changing it starts a rolling update, which would stop a healthy pod while
   # the one to be replaced is down.
   template:
     metadata:
       labels: {{- include "fen.labels" . | nindent 8 }}
     spec:
       {{- include "fen.pod" . | nindent 6 }}
-      # The node has others lead what it leads, then stops.
+      # The node transfers leadership before it stops.
       terminationGracePeriodSeconds: 60
       {{- with .Values.topologyKey }}
       affinity:
@@ -48,7 +48,7 @@ spec:
           ports:
             - { name: client, containerPort: 7001 }
             - { name: peer, containerPort: 7101 }
-          # Large books take a while to open.
+          # A large ledger takes time to open.
           startupProbe:
             exec: { command: [fen, cluster, ready, --live, --config, /etc/fen/node.toml] }
             periodSeconds: 5
@@ -68,12 +68,12 @@ spec:
             - { name: data, mountPath: /var/lib/fen }
             - { name: temporary, mountPath: /tmp }
             - { name: configuration, mountPath: /etc/fen/node.toml, subPathExpr: $(POD).toml }
-            # Each pod sees the key of its own node alone, whatever else the secret holds.
+            # Each pod sees only its own node's key, regardless of what else the secret contains.
             - { name: certificates, mountPath: /etc/fen/certificates/authority.pem, subPath: authority.pem, readOnly: true }
             - { name: certificates, mountPath: /etc/fen/certificates/node.pem, subPathExpr: $(POD).pem, readOnly: true }
             - { name: certificates, mountPath: /etc/fen/certificates/node.key, subPathExpr: $(POD).key, readOnly: true }
             {{- if .Values.archive.claim }}
-            # A node never creates this folder; the kubelet creates a subPath that is missing.
+            # A node never creates this directory, but the kubelet creates a missing subPath.
             - { name: archive, mountPath: /mnt/archive/fen, subPath: fen }
             {{- end }}
       volumes:
@@ -92,7 +92,7 @@ spec:
         {{- end }}
         resources: { requests: { storage: {{ .Values.storage.size }} } }
 ---
-# Machines are emptied one at a time: a shard goes on while a majority of its nodes does.
+# Drain one machine at a time: a shard is available only while it has a quorum.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -5,7 +5,7 @@
 {{- end }}
 {{- $reach := list "--endpoint" (include "fen.endpoints" .) "--certificates" "/etc/fen/certificates" }}
 {{- if .Release.IsInstall }}
-# Founds the cluster, as soon as all nodes answer.
+# Initialises the cluster as soon as all nodes respond.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -35,17 +35,17 @@ spec:
 {{- $arguments = list "remove-node" "--node" (toString .remove) }}
 {{- end }}
 ---
-# The cluster keeps the order and carries it out by itself; this watches.
+# The cluster stores the request and executes it on its own. This job monitors the progress.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  # A job cannot be changed, so each revision that asks for it has its own.
+  # Jobs are immutable, so each revision that requests a change gets its own job.
   name: {{ $name }}-{{ first $arguments }}-{{ $.Release.Revision }}
   labels: {{- include "fen.labels" $ | nindent 4 }}
 spec:
   backoffLimit: 10
-  # Only a cluster that cannot be reached is asked again. 1 is a refusal, or a proposal that waits for a second operator: asked
-  # again after its approval, the cluster would make another one.
+  # Retry only if the cluster is unreachable. Exit code 1 means a rejection, or a proposal awaiting a second operator.
+  # A retry after its approval would create another proposal.
   podFailurePolicy:
     rules:
       - { action: FailJob, onExitCodes: { operator: In, values: [1, 2] } }

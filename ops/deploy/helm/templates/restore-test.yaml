@@ -5,7 +5,7 @@
 {{- $name := printf "%s-backup-test" (include "fen.name" .) }}
 {{- $config := "/etc/fen/test/node.toml" }}
 {{- $key := ternary (list "--key" "/etc/fen/backup/backup.key") (list) (ne .Values.backup.secret "") }}
-# One node that nobody outside of its pod reaches. A restored cluster needs an id other than the old one.
+# A single node that is unreachable from outside its pod. A restored cluster needs a new cluster id.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -24,7 +24,7 @@ data:
     certificate = "/var/lib/fen/node.pem"
     key = "/var/lib/fen/node.key"
 ---
-# Restores the newest backup and has its books added up, as package/backup does. The image has no shell, so each step is a container.
+# Restores the latest backup and verifies the ledger, like package/backup. The image has no shell, so each step is a container.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -37,14 +37,14 @@ spec:
     spec:
       backoffLimit: 0
       activeDeadlineSeconds: 43200
-      # The restored books go with the pod.
+      # The restored data is deleted with the pod.
       ttlSecondsAfterFinished: 86400
       template:
         spec:
           {{- include "fen.pod" . | nindent 10 }}
           restartPolicy: Never
           initContainers:
-            # The grants are restored with the books, so an auditor's name is needed: from an authority that goes with the pod.
+            # Grants are restored with the ledger, so the job needs a certificate with an auditor's name, issued by a temporary CA.
             - name: authority
               {{- include "fen.container" . | nindent 14 }}
               args: [fen, cluster, issue, --authority, /var/lib/fen/authority, {{ $config }}]

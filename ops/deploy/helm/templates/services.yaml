@@ -1,5 +1,5 @@
 {{- $name := include "fen.name" . }}
-# For clients: any node that serves.
+# For clients: routes to any ready node.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,7 +10,7 @@ spec:
   ports:
     - { name: client, port: 7001, targetPort: client }
 ---
-# For nodes, which look for each other by name; also while they do not serve yet.
+# For peers, which resolve each other by name, even before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -24,7 +24,7 @@ spec:
     - { name: peer, port: 7101, targetPort: peer }
     - { name: client, port: 7001, targetPort: client }
 ---
-# Only nodes speak to nodes.
+# Only nodes may connect to the peer port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
